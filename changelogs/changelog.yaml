@@ -1358,6 +1358,8 @@ releases:
         - ansible-core 2.19 or later is required. ``requirements.txt`` no longer installs
           ``jmespath``, ``psycopg`` or ``valkey``.
       bugfixes:
+        - upgrade_postgresql.yml - a rerun resumes pools that an interrupted run left
+          paused, using the new ``keep_manual_pause`` option of ``pgbouncer_pool``.
         - Power failures - etcd and PostgreSQL now start after a package installation was
           interrupted.
         - Backups - preflight rejects incomplete or duplicate ``backup_offsite``
@@ -1393,8 +1395,6 @@ releases:
       deprecated_features:
         - The variables ``site_all_tiers`` and ``site_all_tiers_after`` have no effect.
       known_issues:
-        - If a logical upgrade is interrupted while it restarts the primary, clients are
-          paused and reruns are rejected until ``upgrade_hold`` expires.
         - The Kubernetes manifests are experimental and have never run on a cluster.
           Ubuntu and the PGDG repository are untested.
       major_changes:

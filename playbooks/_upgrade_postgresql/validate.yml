@@ -143,11 +143,13 @@
     - name: Run the pre-upgrade checks
       when: "'validate' in __upgrade.steps"
       block:
+        # This run holds the run lock, so no other playbook can still need its pause.
         - name: Resume pools paused by an interrupted run
           holdfast.persistence.pgbouncer_pool:
             socket: "{{ cluster_plan.pgbouncer.socket }}"
             state: resumed
-          when: "'resume_stale_pause' in __upgrade.steps"
+            keep_manual_pause: true
+          when: "'balancer' in group_names"
 
         - name: Check replication health
           holdfast.persistence._query:

@@ -57,6 +57,11 @@ options:
       With V(state=resumed), the number of seconds to wait for the pools to resume automatically before they are forcibly resumed.
     type: float
     default: 0
+  keep_manual_pause:
+    description: With O(state=resumed), only end a pause that this module started. Pools that were paused manually remain paused.
+    type: bool
+    default: false
+    version_added: 0.3.0
   renew:
     description:
       - With V(state=resumed), refresh the server parameters cached by paused pools, such as the server version.
@@ -364,6 +369,8 @@ def run(module: AnsibleModule) -> dict[str, Any]:
     if desired == "reconnected":
         reported = renew_pools(module.params, act)
         changed = bool(reported["renewed"]) or module.params["renew"]
+    elif desired == "resumed" and module.params["keep_manual_pause"] and not is_held:
+        changed = False
     elif desired == "resumed":
         changed, after = before or is_held, False
         if act:
@@ -404,6 +411,7 @@ def main() -> None:
             "wait": {"type": "float", "default": 30},
             "pause_timeout": {"type": "float", "default": 5},
             "hold": {"type": "float", "default": 15},
+            "keep_manual_pause": {"type": "bool", "default": False},
             "renew": {"type": "bool", "default": False},
             "arm": {"type": "float", "default": 30},
             "patience": {"type": "float", "default": 0},

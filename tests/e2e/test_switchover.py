@@ -17,14 +17,14 @@ from testinfra.host import Host
 
 RUNS = int(os.environ.get("HOLDFAST_SWITCHOVERS", "20"))
 KILLS = int(os.environ.get("HOLDFAST_SWITCHOVER_KILLS", "10"))
+CONSOLE = "runuser -u pgbouncer -- psql -XAt -h /run/postgresql -p 6432 -U pgbouncer -c %s pgbouncer"
 HOLD_SECONDS = 15
 MARGIN_SECONDS = 10
 
 
 def pool_states(lab: Lab) -> dict[str, str]:
     """Return the output of SHOW STATE for every PgBouncer."""
-    command = "runuser -u pgbouncer -- psql -XAt -h /run/postgresql -p 6432 -U pgbouncer -c 'SHOW STATE' pgbouncer"
-    return {name: host.check_output(command) for name, host in lab.hosts.items()}
+    return {name: host.check_output(CONSOLE, "SHOW STATE") for name, host in lab.hosts.items()}
 
 
 def none_paused(states: dict[str, str]) -> bool:
@@ -85,12 +85,29 @@ def test_switchover_and_back_with_two_members(lab: Lab) -> None:
     assert 0 < ledger.longest_wait() < HOLD_SECONDS
 
 
-@pytest.mark.nondestructive
-def test_pools_resume_when_the_helper_that_holds_them_is_killed(lab: Lab, tmp_path: Path) -> None:
-    task = {"holdfast.persistence.pgbouncer_pool": {"state": "paused", "hold": 120}}
-    play = tmp_path / "pause.json"
+def change_pools(lab: Lab, directory: Path, **options: object) -> None:
+    """Run pgbouncer_pool on node1."""
+    task = {"holdfast.persistence.pgbouncer_pool": options}
+    play = directory / "pools.json"
     play.write_text(json.dumps([{"hosts": "node1", "gather_facts": False, "tasks": [task]}]))
     lab.play(play)
+
+
+@pytest.mark.nondestructive
+def test_resume_can_keep_a_manual_pause(lab: Lab, tmp_path: Path) -> None:
+    change_pools(lab, tmp_path, state="paused", hold=120)
+    change_pools(lab, tmp_path, state="resumed", keep_manual_pause=True)
+    assert none_paused(pool_states(lab))
+    lab.hosts["node1"].check_output(CONSOLE, "PAUSE")
+    change_pools(lab, tmp_path, state="resumed", keep_manual_pause=True)
+    assert not none_paused(pool_states(lab))
+    change_pools(lab, tmp_path, state="resumed")
+    assert none_paused(pool_states(lab))
+
+
+@pytest.mark.nondestructive
+def test_pools_resume_when_the_helper_that_holds_them_is_killed(lab: Lab, tmp_path: Path) -> None:
+    change_pools(lab, tmp_path, state="paused", hold=120)
     assert not none_paused(pool_states(lab))
     lab.hosts["node1"].check_output("systemctl kill --kill-whom=main --signal=KILL holdfast-pgbouncer-hold.service")
     assert none_paused(eventually(lambda: pool_states(lab), none_paused, MARGIN_SECONDS))

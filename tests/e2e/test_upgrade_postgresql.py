@@ -117,11 +117,18 @@ def test_logical_upgrade_resumes_switches_over_and_rolls_back(lab: Lab) -> None:
     workload.data(lab)
     upgrades.fill(lab)
     generator = seeded_random()
-    with workload.applications(lab):
-        for _kill in range(COPY_KILLS):
-            print(
-                lab.interrupt(generator.uniform(30, 240), PLAYBOOK, confirm_upgrade=lab.cluster, upgrade_action="copy")
+    copy: dict[str, Any] = {"confirm_upgrade": lab.cluster, "upgrade_action": "copy"}
+    started = str(int(time.time()))
+    with workload.applications(lab, connect_timeout=120):
+        # The first run leaves the pools paused, and the second must resume them instead of failing its checks.
+        lab.interrupt(0, PLAYBOOK, after="Restart PostgreSQL", **copy)
+        lab.interrupt(0, PLAYBOOK, after="Replicate the data to the new version", **copy)
+        for host in lab.hosts.values():
+            assert "the time was over" not in host.check_output(
+                "journalctl --unit holdfast-pgbouncer-hold --since @%s", started
             )
+        for _kill in range(COPY_KILLS):
+            print(lab.interrupt(generator.uniform(30, 240), PLAYBOOK, **copy))
         upgrade(lab, upgrade_action="copy")
 
     old, rows = server_version(lab), digest(lab)

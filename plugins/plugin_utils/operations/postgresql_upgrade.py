@@ -169,7 +169,7 @@ def decide(run: Run, host: str) -> dict[str, Any]:
 
 
 def _validation(upgrade: Upgrade, host: str) -> list[str]:
-    member, balancer = host in upgrade.members, host in upgrade.balancers
+    member = host in upgrade.members
     backups, rehearsing = upgrade.groups.get("backup", ()), upgrade.action == "rehearse"
     # After an interruption clients may be without a server, so nothing is validated again.
     fresh = upgrade.begins and not upgrade.interrupted()
@@ -183,7 +183,6 @@ def _validation(upgrade: Upgrade, host: str) -> list[str]:
         read_rehearsal=fresh and upgrade.cuts_over and host in backups[:1],
         find_primary=upgrade.begins or upgrade.action == "back",
         validate=fresh,
-        resume_stale_pause=fresh and balancer and "prepared" in upgrade.stages(),
         plan=fresh and member and upgrade.requested != "logical",
         plan_copy=fresh and member and upgrade.method == "logical" and upgrade.requested != "in_place",
         announce=fresh and host == upgrade.primary,
