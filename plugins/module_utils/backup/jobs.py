@@ -139,7 +139,7 @@ def parse_one(entry: Mapping[str, Any], where: str = "job") -> Job:
     _choice(where, values, "where", PLACES)
     _choice(where, values, "io_class", IO_CLASSES)
     for key, (low, high) in _NUMBERS.items():
-        _number(where, values, key, low, high)
+        _option(f"{where}: {key}", values.get(key, low), range(low, high + 1), many=False)
     if not isinstance(values.get("persistent", True), bool):
         raise Refusal(f"{where}: persistent is {values['persistent']!r}; expected true or false")
     values["calendar"] = _calendar(where, values.get("calendar"))
@@ -151,12 +151,6 @@ def parse_one(entry: Mapping[str, Any], where: str = "job") -> Job:
 def _choice(where: str, values: Mapping[str, Any], key: str, allowed: Sequence[str], required: bool = False) -> None:
     if (required or key in values) and values.get(key) not in allowed:
         raise Refusal(f"{where}: {key} is {values.get(key)!r}; expected one of {', '.join(allowed)}")
-
-
-def _number(where: str, values: Mapping[str, Any], key: str, low: int, high: int) -> None:
-    value = values.get(key, low)
-    if isinstance(value, bool) or not isinstance(value, int) or not low <= value <= high:
-        raise Refusal(f"{where}: {key} is {value!r}; expected an integer from {low} to {high}")
 
 
 def _calendar(where: str, expression: object) -> str:

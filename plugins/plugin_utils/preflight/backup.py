@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 import ipaddress
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any
 from urllib.parse import urlsplit
 
@@ -12,6 +12,8 @@ from ...module_utils.backup import jobs, manifest, retention
 from ...module_utils.refusal import Refusal
 from .model import Host, Inventory, Problem, archives, as_int, rule
 
+# Key, value found, values allowed and remedy.
+_Fault = tuple[str, str, str, str]
 # Required keys for each repository type.
 _NEEDS = {
     "s3": ("bucket", "endpoint", "region"),
@@ -23,23 +25,48 @@ _NEEDS = {
 def repositories(inventory: Inventory) -> Iterator[Problem]:
     """Reject repositories with duplicate names, missing keys, invalid paths or a retention below 1."""
     for host in inventory.members("postgresql", "backup"):
-        declared = host.value("pgbackrest_repositories")
-        names: set[str] = set()
-        for index, entry in enumerate(declared if isinstance(declared, list) else []):
-            if not isinstance(entry, Mapping):
-                continue
-            subject = f"pgbackrest_repositories[{index}]"
-            name = str(entry.get("name"))
-            if name in names:
-                yield _problem(
-                    host, f"{subject}.name", f"duplicate name {name!r}", "unique names", "Rename the repository."
-                )
-            names.add(name)
-            for part, found, allowed, remedy in entry_faults(entry, inventory):
-                yield _problem(host, f"{subject}.{part}", found, allowed, remedy)
+        yield from _validate(
+            host, "pgbackrest_repositories", lambda entry: entry_faults(entry, inventory), rule="pgbackrest_repository"
+        )
 
 
-def entry_faults(entry: Mapping[str, Any], inventory: Inventory) -> Iterator[tuple[str, str, str, str]]:
+def _entries(host: Host, variable: str) -> Iterator[tuple[str, Mapping[str, Any]]]:
+    """Yield (subject, entry) for each dictionary in a list variable. The argument specs reject values of other types."""
+    declared = host.value(variable)
+    for index, entry in enumerate(declared if isinstance(declared, list) else []):
+        if isinstance(entry, Mapping):
+            yield f"{variable}[{index}]", entry
+
+
+def _validate(
+    host: Host, variable: str, faults: Callable[[Mapping[str, Any]], Iterator[_Fault]], *, rule: str
+) -> Iterator[Problem]:
+    """Report duplicate names in a list variable, and the errors that `faults` finds in each entry."""
+    names: set[str] = set()
+    for subject, entry in _entries(host, variable):
+        name = str(entry.get("name"))
+        duplicate = (
+            [("name", f"duplicate name {name!r}", "unique names", "Rename one of the entries.")]
+            if name in names
+            else []
+        )
+        names.add(name)
+        for key, found, allowed, remedy in (*duplicate, *faults(entry)):
+            yield Problem(
+                rule=rule,
+                hosts=(host.name,),
+                subject=f"{subject}.{key}",
+                found=found,
+                allowed=allowed,
+                remedy=remedy,
+            )
+
+
+def _missing(entry: Mapping[str, Any], keys: Sequence[str], condition: str) -> Iterator[_Fault]:
+    return ((key, "not set", f"a value (required {condition})", f"Set {key}.") for key in keys if not entry.get(key))
+
+
+def entry_faults(entry: Mapping[str, Any], inventory: Inventory) -> Iterator[_Fault]:
     """Yield (key, found, allowed, remedy) for each error in a repository entry. Secret values are never included."""
     kind = entry.get("type")
     path = entry.get("path")
@@ -49,9 +76,7 @@ def entry_faults(entry: Mapping[str, Any], inventory: Inventory) -> Iterator[tup
         number = as_int(entry.get(key, 1))
         if number is None or number < 1:
             yield key, repr(entry[key]), "a positive integer", "Retain at least one backup."
-    for key in _NEEDS.get(str(kind), ()):
-        if not entry.get(key):
-            yield key, "not set", f"a value (required for {kind} repositories)", f"Set {key}."
+    yield from _missing(entry, _NEEDS.get(str(kind), ()), f"for {kind} repositories")
     secret = ("key", "key_secret") if kind == "s3" else ("key",)
     if kind in _NEEDS and entry.get("key_type", "shared") in ("shared", "sas"):
         for key in secret:
@@ -92,37 +117,19 @@ def entry_faults(entry: Mapping[str, Any], inventory: Inventory) -> Iterator[tup
 def offsite_targets(inventory: Inventory) -> Iterator[Problem]:
     """Reject off-site targets with duplicate names or missing keys, which would otherwise go unnoticed until the first upload."""
     for host in _schedulers(inventory):
-        declared = host.value("backup_offsite")
-        for subject, found, allowed, remedy in _target_faults(declared if isinstance(declared, list) else []):
-            yield Problem(
-                rule="backup_target", hosts=(host.name,), subject=subject, found=found, allowed=allowed, remedy=remedy
-            )
+        yield from _validate(host, "backup_offsite", _target_faults, rule="backup_target")
 
 
-def _target_faults(targets: Sequence[Any]) -> Iterator[tuple[str, str, str, str]]:
-    names: set[str] = set()
-    for index, target in enumerate(targets):
-        if not isinstance(target, Mapping):
-            continue
-        subject, name = f"backup_offsite[{index}]", str(target.get("name"))
-        if name in names:
-            yield f"{subject}.name", f"duplicate name {name!r}", "unique names", "Rename the target."
-        names.add(name)
-        for key, condition in _required_keys(target):
-            if not target.get(key):
-                yield f"{subject}.{key}", "not set", f"a value (required {condition})", f"Set {key}."
-
-
-def _required_keys(target: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
+def _target_faults(target: Mapping[str, Any]) -> Iterator[_Fault]:
     if target.get("type") == "s3":
-        yield "bucket", "for s3 targets"
+        yield from _missing(target, ["bucket"], "for s3 targets")
         if target.get("key"):
-            yield "key_secret", "when key is set"
+            yield from _missing(target, ["key_secret"], "when key is set")
     elif target.get("type") == "azure":
-        yield from ((key, "for azure targets") for key in _NEEDS["azure"])
+        yield from _missing(target, _NEEDS["azure"], "for azure targets")
         # Path-style access uses a SAS token, which is signed with the account key.
         if target.get("endpoint") and target.get("uri_style") == "path":
-            yield "key", "when uri_style is path"
+            yield from _missing(target, ["key"], "when uri_style is path")
 
 
 @rule("backup_unlocked", reads=("pgbackrest_repositories",))
@@ -130,13 +137,12 @@ def locks(inventory: Inventory) -> Iterator[Problem]:
     """Warn about object stores in which a compromised host could delete every backup."""
     for host in _schedulers(inventory):
         for variable in ("pgbackrest_repositories", "backup_offsite"):
-            declared = host.value(variable)
-            for index, entry in enumerate(declared if isinstance(declared, list) else []):
-                if isinstance(entry, Mapping) and entry.get("type") in _NEEDS and entry.get("locked") is not True:
+            for subject, entry in _entries(host, variable):
+                if entry.get("type") in _NEEDS and entry.get("locked") is not True:
                     yield Problem(
                         rule="backup_unlocked",
                         hosts=(host.name,),
-                        subject=f"{variable}[{index}].locked",
+                        subject=f"{subject}.locked",
                         found="the object store is not marked as protected against deletion",
                         allowed="versioning and object lock, so that backups deleted by a compromised host can be recovered",
                         remedy="Enable versioning and object lock as described in docs/backup.md, then set locked: true.",
@@ -149,14 +155,13 @@ def plain_http(inventory: Inventory) -> Iterator[Problem]:
     """Reject repositories and off-site targets that do not use TLS, except on loopback addresses."""
     readers = [(host, "pgbackrest_repositories") for host in inventory.members("postgresql", "backup")]
     for host, variable in readers + [(host, "backup_offsite") for host in _schedulers(inventory)]:
-        declared = host.value(variable)
-        for index, place in enumerate(declared if isinstance(declared, list) else []):
-            endpoint = str(place.get("endpoint") or "") if isinstance(place, Mapping) else ""
+        for subject, entry in _entries(host, variable):
+            endpoint = str(entry.get("endpoint") or "")
             if endpoint.lower().startswith("http://") and not _is_loopback(urlsplit(endpoint).hostname or ""):
                 yield Problem(
                     rule="backup_plain_http",
                     hosts=(host.name,),
-                    subject=f"{variable}[{index}].endpoint",
+                    subject=f"{subject}.endpoint",
                     found=repr(endpoint),
                     allowed="an https:// endpoint, because HTTP sends keys and backups in cleartext",
                     remedy="Use https://, and set ca_file if the object store's CA is not in the system trust store.",
@@ -201,11 +206,10 @@ def _rules(host: Host) -> Iterator[tuple[Any, Any, str]]:
     declared = host.value("backup_retention")
     if isinstance(declared, Mapping):
         yield from ((engine, kept, "backup_retention") for engine, kept in declared.items())
-    places = host.value("backup_offsite")
-    for index, place in enumerate(places if isinstance(places, list) else []):
-        rules = place.get("retention") if isinstance(place, Mapping) else None
+    for subject, target in _entries(host, "backup_offsite"):
+        rules = target.get("retention")
         if isinstance(rules, Mapping):
-            yield from ((engine, kept, f"backup_offsite[{index}].retention") for engine, kept in rules.items())
+            yield from ((engine, kept, f"{subject}.retention") for engine, kept in rules.items())
 
 
 def _schedule(host: Host, subject: str, found: str) -> Problem:
@@ -237,14 +241,3 @@ def releases(inventory: Inventory) -> Iterator[Problem]:
             remedy="Install the same release on the backup hosts as on the PostgreSQL hosts. If a release upgrade is in progress, "
             "complete it with upgrade_release.yml.",
         )
-
-
-def _problem(host: Host, subject: str, found: str, allowed: str, remedy: str) -> Problem:
-    return Problem(
-        rule="pgbackrest_repository",
-        hosts=(host.name,),
-        subject=subject,
-        found=found,
-        allowed=allowed,
-        remedy=remedy,
-    )
