@@ -8,6 +8,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from fractions import Fraction
 
+from ..figures import quantity
 from ..refusal import Refusal
 from . import placement, ranges, slot_repair, slots
 from .connection import Endpoint
@@ -225,7 +226,7 @@ class _Nodes:
             state = self.by_id[node]
             if state.view.alone and state.server.keys and not state.view.myself.slots:
                 raise Refusal(
-                    f"{self._name(node)} is not empty: it contains {state.server.keys} keys",
+                    f"{self._name(node)} is not empty: it contains {quantity(state.server.keys, 'key')}",
                     "Run FLUSHALL on the node, or remove it from the list of nodes.",
                 )
 

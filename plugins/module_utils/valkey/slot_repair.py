@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
+from ..figures import quantity
 from ..refusal import Refusal
 from . import ranges
 from .ranges import Ranges
@@ -144,7 +145,7 @@ class Healer:
                 self._settle.setdefault(primary, set()).add(slot)
 
     def _keys(self, slot: int, nodes: Iterable[str]) -> str:
-        return " and ".join(f"{self._name(node)} ({self._members[node].held[slot]} keys)" for node in nodes)
+        return " and ".join(f"{self._name(node)} ({quantity(self._members[node].held[slot], 'key')})" for node in nodes)
 
     def _name(self, node: str) -> str:
         return self._names.get(node, node)

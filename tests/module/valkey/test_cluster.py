@@ -377,7 +377,7 @@ def test_bad_input_changes_nothing() -> None:
         servers.cli(first, "SET", "foo", "bar")
         servers.cli(first, "CLUSTER", "DELSLOTS", "12182")
         message = fail_module("valkey_cluster", {"nodes": nodes})
-        assert "is not empty: it contains 1 keys" in message
+        assert "is not empty: it contains 1 key." in message
         assert f"node1:{first}" in message
         assert writes(servers) == {"cluster|addslots", "cluster|delslots", "config|set", "set"}
 

@@ -109,7 +109,7 @@ def test_keys_with_two_importers_are_not_touched(servers: ValkeyServers) -> None
         send(servers, owner, port, f"{TAG}{number + 1}", database=number * (servers.databases - 1))
     message = fail_module("valkey_cluster", arguments(servers))
     assert f"Slot {slot}" in message
-    assert "(1 keys) and" in message
+    assert "(1 key) and" in message
     last = str(servers.databases - 1)
     assert servers.cli(one, "CLUSTER", "COUNTKEYSINSLOT", slot) == "1"
     assert servers.cli(two, "-n", last, "CLUSTER", "COUNTKEYSINSLOT", slot) == "1"

@@ -98,7 +98,7 @@ def test_the_playbook_refuses_restores_and_goes_back(tmp_path: Path) -> None:
         assert "rerun the playbook with -e confirm_restore=test" in text
         status, text = play("confirm_restore=test")
         assert status != 0
-        assert f"The cluster already contains {KEYS + 5} keys" in text
+        assert f"The cluster already contains {KEYS + 5:,} keys" in text
         status, text = play("confirm_restore=test", "restore_exsting=flush")
         assert status != 0
         assert "Unknown variable restore_exsting. Did you mean restore_existing?" in text

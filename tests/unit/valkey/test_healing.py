@@ -56,7 +56,7 @@ def test_of_two_importers_the_one_with_keys_wins_and_the_other_is_cleared() -> N
 
 def test_two_importers_with_keys_are_left_alone() -> None:
     marks = f"[7-<-{A}]"
-    with pytest.raises(Refusal, match=r"Slot 7, owned by one, .* two \(1 keys\) and three \(2 keys\)"):
+    with pytest.raises(Refusal, match=r"Slot 7, owned by one, .* two \(1 key\) and three \(2 keys\)"):
         heal((A, member(A, "0-99")), (B, member(B, marks=marks, held={7: 1})), (C, member(C, marks=marks, held={7: 2})))
 
 

@@ -12,6 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
 from threading import Event, Lock
 
+from ...figures import quantity
 from ...files.content import make_folders, replace_file
 from ...progress.note import Note
 from ...refusal import Refusal
@@ -247,7 +248,7 @@ class Restoring:
         keys = sum(server.keys for server in servers.values())
         if keys and self.desired.existing == restore.REFUSE:
             raise Refusal(
-                f"The cluster already contains {keys} keys",
+                f"The cluster already contains {quantity(keys, 'key')}",
                 "Nothing was changed. Restore into an empty cluster, or set the existing option (restore_existing) to replace or flush",
             )
         state = State(found.label, tuple(sorted(members)), self.desired.existing if keys else restore.REFUSE)
