@@ -140,7 +140,7 @@ def test_uploads_survive_interruptions_and_an_unreachable_store(lab: Lab, stores
 
 def documented_actions() -> list[str]:
     """Return the S3 actions that docs/backup.md allows for the hosts' access key."""
-    found = re.search(r"In S3 allow(.*?)and nothing else", (ROOT / "docs/backup.md").read_text(), re.DOTALL)
+    found = re.search(r"(`s3:ListBucket`[^.]*)", (ROOT / "docs/backup.md").read_text())
     assert found
     return re.findall(r"`(s3:\w+)`", found[1])
 
