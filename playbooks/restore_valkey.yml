@@ -21,18 +21,12 @@
     group/holdfast.persistence.valkey: "{{ lookup('holdfast.persistence._reveal', cluster_plan.valkey.connection)
       | combine({'client_cert': cluster_plan.tls_dir ~ '/backup.pem'}) }}"
   pre_tasks:
-    - name: Require confirmation and validate the restore options
+    - name: Require confirmation
       ansible.builtin.assert:
-        that:
-          - __options.confirm_restore == cluster_plan.name or ansible_check_mode
-          - __options.restore_action in ['restore', 'back']
-          - __options.restore_existing in ['refuse', 'replace', 'flush']
-          - cluster_plan.valkey.nodes | length > 0
+        that: __options.confirm_restore == cluster_plan.name or ansible_check_mode
         fail_msg: >-
-          Nothing was changed. This playbook writes to the Valkey cluster '{{ cluster_plan.name }}' (hosts:
-          {{ groups['valkey'] | default([]) | join(', ') }}). restore_action must be restore or back (got '{{ __options.restore_action }}'), and
-          restore_existing must be refuse, replace or flush (got '{{ __options.restore_existing }}'). To continue, rerun the playbook with
-          -e confirm_restore={{ cluster_plan.name }} (confirm_restore is '{{ __options.confirm_restore }}').
+          Nothing was changed. This playbook modifies the Valkey data in the cluster '{{ cluster_plan.name }}'. To continue, rerun it with
+          -e confirm_restore={{ cluster_plan.name }} (the current value is '{{ __options.confirm_restore }}').
         quiet: true
   tasks:
     - name: Run, resume or roll back the restore

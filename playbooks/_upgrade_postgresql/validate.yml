@@ -12,21 +12,38 @@
   vars:
     __upgrade: "{{ lookup('holdfast.persistence._decide', 'postgresql_upgrade') }}"
   pre_tasks:
-    - name: Require confirmation and validate the upgrade options
+    - name: Check that the cluster is not a standby
       ansible.builtin.assert:
-        that:
-          - __options.confirm_upgrade == cluster_plan.name or ansible_check_mode or __options.upgrade_action == 'rehearse'
-          - ansible_play_hosts_all | sort == groups['postgresql'] | sort
-          - not __options.upgrade_version or cluster_plan.postgresql_version | int in [0, __options.upgrade_version]
-          - cluster_plan.patroni.standby_cluster | length == 0
-          - __options.upgrade_action != 'rehearse' or __options.upgrade_way != 'logical'
-          - __options.upgrade_action != 'copy' or __options.upgrade_way != 'in_place'
+        that: cluster_plan.patroni.standby_cluster | length == 0
         fail_msg: >-
-          Nothing was changed. This playbook briefly stops PostgreSQL in the cluster '{{ cluster_plan.name }}' and modifies its data. It requires
-          -e confirm_upgrade={{ cluster_plan.name }} (got '{{ __options.confirm_upgrade }}') and every host in the postgresql group (no --limit).
-          cluster_postgresql_version must be empty or the new version (got '{{ cluster_plan.postgresql_version }}'). patroni_standby_cluster must not be
-          set; upgrade the primary site, then recreate the standby. upgrade_action=rehearse applies only to in_place upgrades, and upgrade_action=copy only
-          to logical upgrades (upgrade_way is '{{ __options.upgrade_way }}').
+          Nothing was changed. A standby cluster (patroni_standby_cluster) cannot be upgraded. Upgrade the primary site, then recreate the standby.
+        quiet: true
+      run_once: true
+
+    - name: Check that the target version matches the inventory
+      ansible.builtin.assert:
+        that: not __options.upgrade_version or cluster_plan.postgresql_version | int in [0, __options.upgrade_version]
+        fail_msg: >-
+          Nothing was changed. upgrade_version is {{ __options.upgrade_version }}, but cluster_postgresql_version is {{ cluster_plan.postgresql_version }}.
+          Set cluster_postgresql_version to the new version, or leave it empty.
+        quiet: true
+      run_once: true
+
+    - name: Check that the upgrade method supports the requested action
+      ansible.builtin.assert:
+        that: (__options.upgrade_action, __options.upgrade_way) not in [('rehearse', 'logical'), ('copy', 'in_place')]
+        fail_msg: >-
+          Nothing was changed. upgrade_action={{ __options.upgrade_action }} cannot be combined with upgrade_way={{ __options.upgrade_way }}.
+          Rerun the playbook without upgrade_way.
+        quiet: true
+      run_once: true
+
+    - name: Require confirmation
+      ansible.builtin.assert:
+        that: __options.confirm_upgrade == cluster_plan.name or ansible_check_mode or __options.upgrade_action == 'rehearse'
+        fail_msg: >-
+          Nothing was changed. This playbook briefly stops PostgreSQL in the cluster '{{ cluster_plan.name }}' and modifies its data. To continue, rerun
+          it with -e confirm_upgrade={{ cluster_plan.name }} (the current value is '{{ __options.confirm_upgrade }}').
         quiet: true
       run_once: true
   tasks:
@@ -54,7 +71,7 @@
         __upgrade_old: "{{ __upgrade_resolved.results[0].plans[inventory_hostname].patroni.installation }}"
         __upgrade_new: "{{ __upgrade_resolved.results[1].plans[inventory_hostname].patroni.installation }}"
 
-    - name: Require a version-specific data directory
+    - name: Check that the data directory is version-specific
       ansible.builtin.assert:
         that: __upgrade_old.data_dir != __upgrade_new.data_dir
         fail_msg: >-
@@ -188,7 +205,7 @@
         - name: Fail if any pre-upgrade check failed
           ansible.builtin.assert:
             that: __upgrade.problems | length == 0
-            fail_msg: "Nothing was stopped. {{ __upgrade.problems | join('; ') }}."
+            fail_msg: "No services were stopped. {{ __upgrade.problems | join('; ') }}."
             quiet: true
           run_once: true
 

@@ -12,7 +12,7 @@ import time
 from typing import Any
 
 import pytest
-from harness import upgrades, workload
+from harness import snapshots, upgrades, workload
 from harness.lab import Lab
 from harness.ledger import Ledger
 from harness.playbook import Run, seeded_random
@@ -53,6 +53,19 @@ def upgrade_with_interruptions(lab: Lab, kills: int) -> None:
         upgrade(lab)
     print(f"{len(ledger.acknowledged)} transactions, downtime {ledger.downtime():.0f} s, {len(ledger.errors)} errors")
     assert ledger.lost() == []
+
+
+@pytest.mark.nondestructive
+@pytest.mark.snapshot(snapshots.INSTALLED)
+def test_invalid_requests_are_rejected(lab: Lab) -> None:
+    workload.refused(lab, "(the current value is 'other')", PLAYBOOK, confirm_upgrade="other")
+    workload.refused(lab, "Run it without --limit", PLAYBOOK, "--limit=node1")
+    workload.refused(lab, "cannot be combined", PLAYBOOK, upgrade_action="rehearse", upgrade_way="logical")
+    workload.refused(lab, "cannot be combined", PLAYBOOK, upgrade_action="copy", upgrade_way="in_place")
+    workload.refused(
+        lab, "but cluster_postgresql_version is 17", PLAYBOOK, upgrade_version=18, cluster_postgresql_version=17
+    )
+    workload.refused(lab, "cannot be upgraded", PLAYBOOK, patroni_standby_cluster={"host": "192.0.2.1"})
 
 
 @pytest.mark.shared
