@@ -127,7 +127,7 @@ Backups:
   backup_job_off: [critical, "All backup timers are active."]
   backup_job_never_ran: [warning, "Every job that has been due has run at least once."]
   backup_job_failed: [warning, "The last run of every job succeeded."]
-  backup_missing: [warning or critical, "Every repository has a backup that can be recovered to the current timeline. Only a warning during a backup."]
+  backup_missing: [warning or critical, "Every repository has a backup that can be rolled forward to the current timeline. Only a warning during a backup."]
   backup_archive_gap: [critical, "No WAL is missing after the latest backup. Gaps between older backups are informational."]
   backup_history_missing: [warning or critical, "The current timeline's history file is archived. Only a warning if that timeline has a backup."]
   backup_foreign_timeline: [critical, "No other server has archived a timeline to this stanza."]

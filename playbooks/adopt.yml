@@ -23,9 +23,9 @@
           - groups['standalone'] | default([]) | intersect(groups['postgresql']) | length == 0
           - cluster_plan.patroni.standby_cluster | length == 0
         fail_msg: >-
-          Nothing was changed. This playbook stops PostgreSQL on {{ groups['standalone'] | default(['the standalone host']) | join(', ') }} and promotes
-          the cluster '{{ cluster_plan.name }}' in its place. The standalone group must contain exactly one host that is in no other group, and
-          patroni_standby_cluster must not be set. To continue, rerun the playbook with -e confirm_adopt={{ cluster_plan.name }} (confirm_adopt is
+          Nothing was changed. This playbook stops PostgreSQL on {{ groups['standalone'] | default(['the standalone host']) | join(', ') }} and promotes the
+          cluster '{{ cluster_plan.name }}' in its place. Make sure that the standalone group contains a single host, that this host is in no other group, and
+          that patroni_standby_cluster is not set. Then rerun the playbook with -e confirm_adopt={{ cluster_plan.name }} (confirm_adopt is
           '{{ __options.confirm_adopt }}').
         quiet: true
       run_once: true
@@ -200,12 +200,12 @@
             - name: Report the failure
               ansible.builtin.fail:
                 msg: >-
-                  The cluster did not take over: {{ __adopt_promotion.msg }}.
+                  The cutover to the new cluster failed: {{ __adopt_promotion.msg }}.
                   {{ 'It may have been promoted, so the standalone server stays down. Rerun the playbook.'
                      if __adopt_promotion is changed or __adopt_promotion.module_stderr is defined else 'The standalone server is running again, unchanged.' }}
               when: "'standalone' in group_names"
 
-- name: Apply the inventory to the cluster
+- name: Apply the inventory settings to the cluster
   ansible.builtin.import_playbook: site.yml
   when: not ansible_check_mode
 

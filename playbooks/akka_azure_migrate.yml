@@ -15,10 +15,10 @@
   strategy: ansible.builtin.linear
   become: true
   tasks:
-    - name: Require the journal database name
+    - name: Check that the journal database is specified
       ansible.builtin.assert:
         that: __options.akka_azure_migrate_database | length > 0
-        fail_msg: akka_azure_migrate_database is missing. Set it to the name of the journal database. Nothing was read.
+        fail_msg: akka_azure_migrate_database is required. Set it to the name of the journal database.
         quiet: true
 
     - name: Query the existing journal in PostgreSQL

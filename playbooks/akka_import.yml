@@ -14,16 +14,16 @@
   strategy: ansible.builtin.linear
   become: true
   tasks:
-    - name: Require an archive name
+    - name: Check that an archive name is specified
       ansible.builtin.assert:
         that: __options.akka_import_archive | length > 0
-        fail_msg: akka_import_archive is missing. Set it to the archive name. Nothing was written.
+        fail_msg: akka_import_archive is required. Set it to the archive name. Nothing was written.
         quiet: true
 
-    - name: Require the journal database name
+    - name: Check that the journal database is specified
       ansible.builtin.assert:
         that: __options.akka_import_database | length > 0
-        fail_msg: akka_import_database is missing. Set it to the name of the journal database. Nothing was written.
+        fail_msg: akka_import_database is required. Set it to the name of the journal database. Nothing was written.
         quiet: true
 
     - name: Set up archive encryption

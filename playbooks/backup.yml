@@ -23,9 +23,9 @@
           - __backup_now_all | length > 0
           - __options.backup_engines | difference(__backup_now_all) | length == 0
         fail_msg: >-
-          Nothing was backed up. Requested: {{ __options.backup_engines | join(', ') or 'every engine' }}; available for backup:
-          {{ __backup_now_all | join(', ') or 'none' }}. Physical PostgreSQL backups require pgbackrest_repositories or a host in the backup group.
-          Logical dumps and Valkey backups require a host in the backup group.
+          Nothing was backed up. You requested {{ __options.backup_engines | join(', ') or 'all engines' }}. Available engines:
+          {{ __backup_now_all | join(', ') or 'none' }}. Physical PostgreSQL backups require
+          pgbackrest_repositories or a host in the backup group. Logical dumps and Valkey backups require a host in the backup group.
         quiet: true
       vars:
         __backup_now_all: "{{ ansible_play_hosts | map('extract', hostvars, '__backup_now_engines') | flatten | unique }}"
@@ -63,8 +63,8 @@
       ansible.builtin.assert:
         that: ansible_play_hosts | map('extract', hostvars, '__program_result') | select('changed') | length > 0
         fail_msg: >-
-          Nothing was backed up because the backup must run on the primary, which is not one of the hosts {{ ansible_play_hosts | join(', ') }}.
-          Find the primary with status.yml, then rerun the playbook.
+          Nothing was backed up because the primary is not among the selected hosts ({{ ansible_play_hosts | join(', ') }}). Find the primary with status.yml,
+          then rerun the playbook.
         quiet: true
       run_once: true
       # A failed host has already reported its error.

@@ -28,7 +28,7 @@
       run_once: true
       when: __clone.problems | length > 0
 
-    - name: Require a separate secrets directory
+    - name: Check that the clone has its own secrets directory
       ansible.builtin.fail:
         msg: "{{ cluster_plan.secrets_dir }} is the source cluster's secrets directory. Set a different cluster_secrets_dir. No host was changed."
       run_once: true
@@ -92,7 +92,7 @@
 - name: Configure pgBackRest
   ansible.builtin.import_playbook: _site/backup_host.yml
 
-- name: Check for existing backups under the clone's name
+- name: Check whether backups of the clone already exist
   ansible.builtin.import_playbook: _site/guard.yml
   when: lookup('holdfast.persistence._decide', 'clone').is_new
 
@@ -104,7 +104,7 @@
   vars: *decision
   when: not ansible_check_mode
 
-- name: Apply the inventory to the clone
+- name: Apply the inventory settings to the clone
   ansible.builtin.import_playbook: _site/patroni.yml
 
 - name: Create the stanza and verify archiving
@@ -127,7 +127,7 @@
 - name: Record the secrets and addresses in use
   ansible.builtin.import_playbook: _site/record_state.yml
 
-- name: Keep the previous data if the clone has no backup
+- name: Check for failures before deleting the previous clone's data
   hosts: postgresql:backup
   gather_facts: false
   strategy: ansible.builtin.linear

@@ -32,14 +32,14 @@
           - __asked_patroni.result.standby or cluster_plan.patroni.standby_cluster.host is defined
           - __asked_patroni.result.standby or ansible_check_mode or __options.confirm_demote == cluster_plan.name
         fail_msg: >-
-          Nothing was changed. This playbook stops all writes to the cluster '{{ cluster_plan.name }}' and requires a reachable leader (leader:
-          '{{ __asked_patroni.result.leader | default('') }}'; reachable hosts: {{ ansible_play_hosts | join(', ') }}). Set patroni_standby_cluster.host to
-          the upstream server (currently '{{ cluster_plan.patroni.standby_cluster.host | default('') }}'), then rerun the playbook with
-          -e confirm_demote={{ cluster_plan.name }} (confirm_demote is '{{ __options.confirm_demote }}').
+          Nothing was changed. This playbook stops all writes to the cluster '{{ cluster_plan.name }}'. The leader
+          ({{ __asked_patroni.result.leader | default('none', true) }}) must be among the reachable hosts ({{ ansible_play_hosts | join(', ') }}). Set
+          patroni_standby_cluster.host to the upstream server (currently '{{ cluster_plan.patroni.standby_cluster.host | default('') }}'), then rerun the
+          playbook with -e confirm_demote={{ cluster_plan.name }} (the current value is '{{ __options.confirm_demote }}').
         quiet: true
       run_once: true
 
-    - name: Check the other site, wait for replication, and demote the cluster
+    - name: Check the remote site, wait for replication, and demote the cluster
       holdfast.persistence._patroni_standby:
         state: standby
         upstream: "{{ {'port': cluster_plan.ports.postgresql} | combine(cluster_plan.patroni.standby_cluster) }}"

@@ -23,20 +23,19 @@
       ansible.builtin.assert:
         that: __options.confirm_destroy == cluster_plan.name
         fail_msg: >-
-          Nothing was changed. This playbook deletes all {{ 'Valkey ' if __options.destroy_scope == 'valkey' else '' }}data
-          in the cluster '{{ cluster_plan.name }}' on {{ ansible_play_hosts_all | join(', ') }}
-          (confirm_destroy is '{{ __options.confirm_destroy }}').
-          To delete the data, rerun the playbook with -e confirm_destroy={{ cluster_plan.name }}.
+          Nothing was changed. This playbook deletes all {{ 'Valkey ' if __options.destroy_scope == 'valkey' else '' }}data in the cluster
+          '{{ cluster_plan.name }}' on {{ ansible_play_hosts_all | join(', ') }}. To confirm, rerun the playbook with
+          -e confirm_destroy={{ cluster_plan.name }} (the current value is '{{ __options.confirm_destroy }}').
         quiet: true
       run_once: true
       any_errors_fatal: true
 
-    - name: Require all hosts to be up before deleting secrets or repositories
+    - name: Check that all hosts are up before deleting secrets or repositories
       ansible.builtin.assert:
         that: not (cluster_plan.hosts_down and (__options.destroy_secrets or __options.destroy_repositories))
         fail_msg: >-
-          Nothing was changed. destroy_secrets and destroy_repositories require access to {{ cluster_plan.hosts_down | join(', ') }} (cluster_hosts_down).
-          Start the host or remove it from the inventory.
+          Nothing was changed. destroy_secrets and destroy_repositories require all hosts to be online. Start the hosts listed in cluster_hosts_down
+          ({{ cluster_plan.hosts_down | join(', ') }}) or remove them from the inventory.
         quiet: true
       run_once: true
       any_errors_fatal: true
@@ -69,7 +68,7 @@
     - name: Check that valkey_mode matches the installation
       ansible.builtin.assert:
         that: __other_mode not in cluster_probe.valkey_dirs | map(attribute='owner')
-        fail_msg: Nothing was changed. Valkey is installed in {{ __other_mode }} mode. Add -e valkey_mode={{ __other_mode }}.
+        fail_msg: Nothing was changed. Valkey is installed in {{ __other_mode }} mode. Rerun the playbook with -e valkey_mode={{ __other_mode }}.
         quiet: true
       vars:
         __other_mode: "{{ 'cluster' if cluster_plan.valkey.mode == 'replication' else 'replication' }}"

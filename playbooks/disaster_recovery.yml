@@ -19,7 +19,7 @@
       holdfast.persistence._host_probe:
       register: __recovery_probe
 
-    - name: Check that the hosts are empty unless resuming a recovery
+    - name: Check for existing data before starting a new recovery
       ansible.builtin.fail: &reject
         msg: "{{ __recovery.problems | join(' ') }} No host was changed."
       run_once: true
@@ -123,7 +123,7 @@
 - name: Mark PostgreSQL as restored
   ansible.builtin.import_playbook: _disaster_recovery/record.yml
 
-- name: Apply the inventory to the restored cluster
+- name: Apply the inventory settings to the restored cluster
   ansible.builtin.import_playbook: _site/patroni.yml
 
 - name: Verify that the new timeline is archived

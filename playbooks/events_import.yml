@@ -14,16 +14,16 @@
   strategy: ansible.builtin.linear
   become: true
   tasks:
-    - name: Require an archive name
+    - name: Check that an archive name is specified
       ansible.builtin.assert:
         that: __options.events_import_archive | length > 0
-        fail_msg: events_import_archive is missing. Set it to the archive name. Nothing was written.
+        fail_msg: events_import_archive is required. Set it to the archive name. Nothing was written.
         quiet: true
 
-    - name: Require the event store database name
+    - name: Check that the event store database is specified
       ansible.builtin.assert:
         that: __options.events_import_database | length > 0
-        fail_msg: events_import_database is missing. Set it to the name of the event store database. Nothing was written.
+        fail_msg: events_import_database is required. Set it to the name of the event store database. Nothing was written.
         quiet: true
 
     - name: Set up archive encryption

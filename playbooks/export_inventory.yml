@@ -13,7 +13,7 @@
   become: true
   any_errors_fatal: true
   tasks:
-    - name: Require an output directory
+    - name: Check that an output directory is specified
       ansible.builtin.assert:
         that: __options.export_inventory_dir | length > 0
         fail_msg: export_inventory_dir is not set. Specify a new or empty directory with -e export_inventory_dir=DIRECTORY. Nothing was written.

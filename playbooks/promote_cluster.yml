@@ -31,14 +31,13 @@
           - __asked_patroni.result.leader | default('') in ansible_play_hosts
           - not __asked_patroni.result.standby or ansible_check_mode or __options.confirm_promote == cluster_plan.name
         fail_msg: >-
-          Nothing was changed. This playbook enables writes on the standby cluster and requires a reachable leader (leader:
-          '{{ __asked_patroni.result.leader | default('') }}'; reachable hosts: {{ ansible_play_hosts | join(', ') }}). Make sure that the former primary
-          site is shut down or demoted (demote_cluster.yml), then rerun the playbook with -e confirm_promote={{ cluster_plan.name }} (confirm_promote is
-          '{{ __options.confirm_promote }}').
+          Nothing was changed. This playbook enables writes on the standby cluster. The leader ({{ __asked_patroni.result.leader | default('none', true) }})
+          must be among the reachable hosts ({{ ansible_play_hosts | join(', ') }}). Make sure that the former primary site is shut down or demoted
+          (demote_cluster.yml), then rerun the playbook with -e confirm_promote={{ cluster_plan.name }} (confirm_promote is '{{ __options.confirm_promote }}').
         quiet: true
       run_once: true
 
-    - name: Check the other site, wait for replication, and promote the cluster
+    - name: Check the remote site, wait for replication, and promote the cluster
       holdfast.persistence._patroni_standby:
         state: primary
         beside_primary: "{{ __options.promote_beside_primary }}"
@@ -48,7 +47,7 @@
       register: __role_change
       when: inventory_hostname == __asked_patroni.result.leader
 
-    - name: Create the logical slots
+    - name: Create the logical replication slots
       ansible.builtin.include_role:
         name: holdfast.persistence.patroni
         tasks_from: slots.yml

@@ -47,9 +47,9 @@
       changed_when: false
       check_mode: false
 
-    - name: Require all services to be running
+    - name: Check that all services are running
       ansible.builtin.fail:
-        msg: "Nothing was rebooted. {{ item[0] }} is {{ item[1] }} on {{ inventory_hostname }}, but must be active. Run site.yml first."
+        msg: "No hosts were rebooted because {{ item[0] }} is not running on {{ inventory_hostname }} (state: {{ item[1] }}). Run site.yml first."
       loop: "{{ __reboot.services | zip(__reboot_result.stdout.split()) | rejectattr(1, 'eq', 'active') }}"
 
     - name: Wait until the cluster is healthy

@@ -18,12 +18,11 @@
       ansible.builtin.assert:
         that: __options.confirm_recover_secrets == cluster_plan.name or ansible_check_mode
         fail_msg: >-
-          Nothing was changed. This playbook recovers the files missing from {{ cluster_plan.secrets_dir }} using the hosts of the cluster
-          '{{ cluster_plan.name }}'. If a copy of the directory exists in a backup or on another controller, restore that instead. After a recovery,
-          certificates expire within {{ cluster_plan.tls.days }} days and cannot be renewed until rotate_certificates.yml has switched to new internal and
-          client CAs. Every client needs the new ca.crt before the switch step, and all client certificates must be replaced before the finish step.
-          Passwords do not change, but application passwords cannot be recovered in plain text. To continue, rerun the playbook with
-          -e confirm_recover_secrets={{ cluster_plan.name }}.
+          Nothing was changed. This playbook rebuilds {{ cluster_plan.secrets_dir }} from the hosts in the cluster '{{ cluster_plan.name }}'. Existing passwords
+          remain valid, but the CA keys and plaintext application passwords cannot be recovered, so restore a backup of the directory instead if you have one.
+          After a recovery, certificates expire within {{ cluster_plan.tls.days }} days and cannot be renewed until you replace both CAs with
+          rotate_certificates.yml. During that rotation, every client needs the new ca.crt before the 'switch' step and a new client certificate before the
+          'finish' step. To continue, rerun the playbook with -e confirm_recover_secrets={{ cluster_plan.name }}.
         quiet: true
       run_once: true
 
@@ -63,7 +62,7 @@
     - name: Show the next steps
       ansible.builtin.debug:
         msg: >-
-          The secrets directory now contains every secret that the cluster uses. Back it up. Both CA keys were lost, so replace the CAs by running
-          rotate_certificates.yml with rotate_certificates_ca=begin, then switch, then finish. If the lost directory may have been compromised, also run
+          The secrets directory has been rebuilt and should now be backed up. Both CA keys were lost, so replace the CAs by running rotate_certificates.yml
+          three times, with rotate_certificates_ca set to 'begin', 'switch' and 'finish' in turn. If the lost directory may have been compromised, also run
           rotate_passwords.yml.
       run_once: true

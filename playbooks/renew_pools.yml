@@ -15,7 +15,7 @@
   serial: 1
   any_errors_fatal: true
   tasks:
-    - name: Reconnect the pools
+    - name: Recycle the server connections
       holdfast.persistence.pgbouncer_pool:
         socket: "{{ cluster_plan.pgbouncer.socket }}"
         state: reconnected
@@ -30,7 +30,7 @@
           recycled when they finish.
       when: __renew_pools.pending | length > 0
 
-- name: Report the recycled pools
+- name: Report which pools were recycled
   hosts: "balancer{{ ':!__left_out' if '__left_out' in groups else '' }}"
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -47,6 +47,6 @@
         quiet: true
       run_once: true
 
-    - name: Report the recycled pools
+    - name: Report which pools were recycled
       ansible.builtin.debug:
         msg: "{{ __renew_pools.renewed | join(', ') | default('no connections', true) }}"

@@ -16,8 +16,8 @@
       ansible.builtin.assert:
         that: (__options.report_file | expanduser | dirname or '.') is ansible.builtin.directory
         fail_msg: >-
-          No report was generated. report_file is {{ __options.report_file }}, but its directory does not exist on the controller. Create the
-          directory, or choose another file.
+          No report was generated. The parent directory of {{ __options.report_file }} does not exist on the controller. Create it, or set report_file to a
+          different path.
         quiet: true
       run_once: true
 

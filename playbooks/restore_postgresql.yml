@@ -12,7 +12,7 @@
 - name: Restore PostgreSQL
   ansible.builtin.import_playbook: _restore_postgresql/restore.yml
 
-- name: Apply the inventory to the restored cluster
+- name: Apply the inventory settings to the restored cluster
   ansible.builtin.import_playbook: _site/patroni.yml
   when: "'converge' in __restore_steps and not ansible_check_mode"
 
@@ -52,8 +52,8 @@
     - name: Warn that the cache is newer than the database
       ansible.builtin.debug:
         msg: >-
-          Valkey was not changed, so its data is newer than the restored database. Flush it if it is a cache (restore_flush_valkey=true
-          does so before the database accepts connections), or restore an earlier backup with restore_valkey.yml.
+          Valkey was not changed, so its data is newer than the restored database. If you use Valkey as a cache, flush it. Otherwise, restore an earlier backup
+          with restore_valkey.yml. To flush Valkey automatically during future restores, set restore_flush_valkey=true.
       run_once: true
       when:
         - __options.restore_action == 'restore' and __options.restore_type != 'latest' and not ansible_check_mode

@@ -18,12 +18,12 @@
   become: true
   any_errors_fatal: true
   tasks:
-    - name: Require all hosts to be online for a CA rotation
+    - name: Check that all hosts are online for a CA rotation
       ansible.builtin.assert:
         that: not (__options.rotate_certificates_ca and cluster_plan.hosts_down | intersect(cluster_plan.managed_hosts))
         fail_msg: >-
-          Nothing was changed. A CA rotation restarts etcd and could lock out {{ cluster_plan.hosts_down | join(', ') }} (cluster_hosts_down).
-          Start or replace the host first.
+          Nothing was changed. All hosts must be online for a CA rotation, because it restarts etcd and could lock out offline hosts. Start or replace the hosts
+          listed in cluster_hosts_down ({{ cluster_plan.hosts_down | join(', ') }}) first.
         quiet: true
       run_once: true
 
@@ -150,7 +150,7 @@
   become: true
   any_errors_fatal: true
   tasks:
-    - name: Defer completion while hosts are down
+    - name: Postpone the rest of the rotation if any host is down
       when: cluster_plan.hosts_down | intersect(cluster_plan.managed_hosts) | length > 0
       block:
         - name: Explain how to complete the rotation

@@ -26,5 +26,5 @@
   # Runs for either engine, because metrics collection would fail once the old passwords are revoked.
   tags: [postgresql, valkey]
 
-- name: Update the secret backups on the hosts
+- name: Back up the new secrets to the hosts
   ansible.builtin.import_playbook: _site/record_state.yml

@@ -39,7 +39,7 @@
 - name: Deploy Valkey
   ansible.builtin.import_playbook: _site/valkey.yml
 
-- name: Retire removed applications
+- name: Clean up removed applications
   ansible.builtin.import_playbook: _site/retire.yml
 
 - name: Schedule the backup jobs

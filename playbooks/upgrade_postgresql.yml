@@ -42,20 +42,20 @@
         - name: Show the expected downtime
           ansible.builtin.debug:
             msg: >-
-              Backup {{ __upgrade_rehearsal.backup }} was successfully upgraded to PostgreSQL {{ __upgrade.new.version }}. Clients will be paused for about
+              The test upgrade of backup {{ __upgrade_rehearsal.backup }} to PostgreSQL {{ __upgrade.new.version }} succeeded. Clients will be paused for about
               {{ __upgrade_rehearsal.seconds.stop | round | int }} s, including {{ __upgrade_rehearsal.seconds.sort | round | int }} s to rebuild
               {{ __upgrade_rehearsal.indexes }} indexes.
 
 - name: Replicate the data to the new version
   ansible.builtin.import_playbook: _upgrade_postgresql/copy.yml
 
-- name: Cut over to the copy while the pools are paused
+- name: Cut over to the new cluster while the pools are paused
   ansible.builtin.import_playbook: _upgrade_postgresql/switch.yml
 
 - name: Upgrade in place while the pools are paused
   ansible.builtin.import_playbook: _upgrade_postgresql/in_place.yml
 
-- name: Complete the requested upgrade action
+- name: Finalize the operation
   hosts: postgresql
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -76,7 +76,7 @@
   tasks:
     - name: Fail if there is no upgrade to roll back
       ansible.builtin.fail:
-        msg: "Nothing was changed. No upgrade is in progress on {{ groups['postgresql'] | join(', ') }}."
+        msg: "No upgrade is in progress on {{ groups['postgresql'] | join(', ') }}. Nothing was changed."
       when: "'reject_rollback' in __upgrade.steps"
 
     - name: Roll back to the old version
@@ -129,7 +129,7 @@
     - name: Record the new version
       when: "'reconfigure' in __upgrade.steps"
       block:
-        - name: Resolve the inventory for the active version
+        - name: Resolve the settings for the active PostgreSQL version
           holdfast.persistence._resolve:
             variables: {__postgresql_version: "{{ __upgrade.final_version | string }}"}
           register: __upgrade_resolved
@@ -151,7 +151,7 @@
   ansible.builtin.import_playbook: _site/backup_host.yml
   when: "'reconfigure_backups' in lookup('holdfast.persistence._decide', 'postgresql_upgrade').steps"
 
-- name: Apply the inventory to the cluster
+- name: Apply the inventory settings to the cluster
   ansible.builtin.import_playbook: _site/patroni.yml
   when: "'reconfigure' in lookup('holdfast.persistence._decide', 'postgresql_upgrade').steps"
 

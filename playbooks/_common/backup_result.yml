@@ -6,7 +6,7 @@
   gather_facts: false
   strategy: ansible.builtin.linear
   tasks:
-    - name: Fail with the holdfast-backup error
+    - name: Report the holdfast-backup error
       ansible.builtin.fail:
         msg: "{{ __program_failure }}"
       when: __program_failure is defined

@@ -9,7 +9,7 @@
   any_errors_fatal: true
   tags: [always]
   tasks:
-    - name: Prepare delegation so that hosts excluded by --limit can be locked
+    - name: Prepare to acquire the run lock on hosts excluded by --limit
       ansible.builtin.import_tasks: tasks/prepare_delegation.yml
       vars:
         __find_among: "{{ __contract.lock_hosts | default([]) | difference(ansible_play_hosts) }}"

@@ -13,10 +13,10 @@
       login_user: postgres
       login_db: postgres
   tasks:
-    - name: Require a backup host
+    - name: Check that a backup host is configured
       ansible.builtin.assert:
         that: groups['backup'] | default([]) | length > 0
-        fail_msg: The backup group is empty. Add a host to store dumps and archives. Nothing was changed.
+        fail_msg: Nothing was changed. Dumps and archives require a backup host. Add one to the backup group.
         quiet: true
       run_once: true
 

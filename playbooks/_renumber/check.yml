@@ -18,10 +18,10 @@
         quiet: true
       run_once: true
 
-    - name: Require Valkey cluster mode
+    - name: Check that Valkey is in cluster mode
       ansible.builtin.assert:
         that: cluster_plan.valkey.mode == 'cluster'
-        fail_msg: Nothing was changed. renumber.yml does not support valkey_mode replication. Add a new host, then remove the old one.
+        fail_msg: Nothing was changed. renumber.yml does not support valkey_mode=replication. Add a new host and remove the old one instead.
         quiet: true
       run_once: true
 

@@ -104,7 +104,7 @@
         step: stop_primary
       when: "'stop_primary' in __restore_steps and 'restore' not in __restore_steps"
 
-    - name: Replace the data
+    - name: Replace the data directories
       when: not ansible_check_mode
       block:
         - name: Configure Patroni on new hosts

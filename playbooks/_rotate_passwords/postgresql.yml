@@ -19,7 +19,7 @@
         name: holdfast.persistence.cluster
         rolespec_validate: false
 
-    - name: Validate supplied passwords and generate the rest
+    - name: Validate user-supplied passwords and generate the others
       holdfast.persistence._password_rotation:
         engine: patroni
         step: begin

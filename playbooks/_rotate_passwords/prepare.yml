@@ -8,12 +8,12 @@
   become: true
   any_errors_fatal: true
   tasks:
-    - name: Require all hosts to be up before finishing a rotation
+    - name: Check that all hosts are up before finishing a rotation
       ansible.builtin.assert:
         that: not __options.rotate_passwords_finish
         fail_msg: >-
-          Nothing was changed. {{ cluster_plan.hosts_down | join(', ') }} (cluster_hosts_down) may still use the old passwords.
-          Start or replace the host, and run this playbook without rotate_passwords_finish first.
+          Nothing was changed. The hosts listed in cluster_hosts_down ({{ cluster_plan.hosts_down | join(', ') }}) may still use the old passwords. Before you
+          finish the rotation, start or replace these hosts and rerun the playbook without rotate_passwords_finish.
         quiet: true
       run_once: true
       tags: [always]

@@ -23,7 +23,7 @@
         tasks_from: configure.yml
       when: not __options.rotate_passwords_finish
 
-- name: Switch replicas, timers and the controller to the new passwords
+- name: Switch replicas, scheduled jobs and the controller to the new passwords
   hosts: valkey
   gather_facts: false
   strategy: ansible.builtin.linear

@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 # Revokes the logins, passwords and certificates of applications removed from the inventory. Data is never deleted. Applies only to a full run.
-- name: Retire removed applications
+- name: Clean up removed applications
   hosts: "postgresql:valkey{{ ':!__left_out' if '__left_out' in groups else '' }}"
   gather_facts: false
   strategy: ansible.builtin.linear

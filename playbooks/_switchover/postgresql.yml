@@ -13,7 +13,7 @@
     - name: Find the Patroni leader
       ansible.builtin.import_tasks: ../_common/tasks/find_leader.yml
 
-    - name: Require a reachable leader
+    - name: Check that the leader is reachable
       ansible.builtin.assert:
         that: __asked_patroni.result.leader | default('') in ansible_play_hosts
         fail_msg: >-
@@ -71,7 +71,7 @@
 
     - name: Switch over
       block:
-        - name: Arm the automatic resume timer on each load balancer
+        - name: Set a fallback timer to resume the pools on each load balancer
           holdfast.persistence.pgbouncer_pool:
             socket: "{{ cluster_plan.pgbouncer.socket }}"
             state: armed
@@ -130,11 +130,11 @@
       delay: 0
       when: "'verify' in __switchover.steps"
 
-    - name: Warn about WAL that was not archived
+    - name: Warn about a possible gap in the WAL archive
       ansible.builtin.debug:
         msg: >-
           WARNING: A backup host is down, so its WAL archive may be missing the old primary's last segments. When the host is back online, run backup.yml
-          to make PITR possible again.
+          to take a new base backup for point-in-time recovery.
       when: "'verify' in __switchover.steps and groups.backup | default([]) | intersect(cluster_plan.hosts_down) | length > 0"
 
     - name: Report the result

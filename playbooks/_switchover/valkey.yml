@@ -8,10 +8,10 @@
   any_errors_fatal: true
   run_once: true
   tasks:
-    - name: Require replication mode
+    - name: Check that Valkey is in replication mode
       ansible.builtin.assert:
         that: cluster_plan.valkey.mode == 'replication'
-        fail_msg: Nothing was changed. valkey_mode is cluster. To fail over one shard, use the module holdfast.persistence.valkey_failover.
+        fail_msg: Nothing was changed. Switchover requires valkey_mode=replication. To fail over a shard, use holdfast.persistence.valkey_failover.
         quiet: true
 
     - name: Reject PostgreSQL-only options

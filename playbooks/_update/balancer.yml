@@ -19,13 +19,13 @@
         packages: [keepalived]
     __balancer_update: "{{ lookup('holdfast.persistence._decide', 'balancer_update') }}"
   tasks:
-    - name: Check for package updates and outdated services
+    - name: Check for package updates and pending service restarts
       holdfast.persistence._package_status:
         programs: "{{ __balancer_programs }}"
         upgrades: "{{ __options.update_packages }}"
       register: __balancer_status
 
-    - name: Find the host that has the virtual IP
+    - name: Find the host that holds the virtual IP
       holdfast.persistence._status:
         query: host
       register: __balancer_host

@@ -26,5 +26,5 @@
         policy_rc_d: 101
       when: __options.update_packages
 
-- name: Perform a rolling restart of outdated Valkey instances
+- name: Perform a rolling restart of Valkey to apply updates
   ansible.builtin.import_playbook: ../_site/valkey.yml

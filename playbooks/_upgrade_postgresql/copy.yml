@@ -49,7 +49,7 @@
   vars:
     __upgrade: "{{ lookup('holdfast.persistence._decide', 'postgresql_upgrade') }}"
   tasks:
-    - name: Create the logical copy
+    - name: Create the logical replication target
       when: "'copy' in __upgrade.steps"
       block:
         - name: Stage the Patroni configuration for the new version
@@ -96,9 +96,9 @@
             compare_seconds: "{{ __options.upgrade_compare_seconds }}"
           when: "'compare' in __upgrade.steps"
 
-        - name: Report that the copy is in sync
+        - name: Report that the new cluster is in sync
           ansible.builtin.debug:
             msg: >-
-              The PostgreSQL {{ __upgrade_new.version }} copy is complete and replicating. To cut over, rerun the playbook without upgrade_action. To
-              discard the copy, use upgrade_action=back.
+              The new PostgreSQL {{ __upgrade_new.version }} cluster has finished its initial sync and is replicating changes. To cut over, rerun the playbook
+              without upgrade_action. To discard the new cluster, use upgrade_action=back.
           when: __upgrade.is_primary and __options.upgrade_action == 'copy'

@@ -81,7 +81,7 @@
           ansible.builtin.fail:
             msg: >-
               No replica had received all WAL when the primary stopped, so every replica would have to be recloned. Rerun the playbook when replication lag
-              is lower, or allow writes without a replica (-e upgrade_alone=true).
+              is lower, or add -e upgrade_alone=true to let the primary accept writes before a replica is ready.
           when: "'reject_lag' in __upgrade.steps"
 
         - name: Start the new primary for replication only
@@ -106,11 +106,11 @@
           register: __upgrade_linked
           when: "'postgresql' in group_names"
 
-        - name: Stop if no replica could be built from local files
+        - name: Fail if no replica could be upgraded in place
           ansible.builtin.fail:
             msg: >-
-              All replicas must be recloned because their data files differ from those on the primary. Rerun the playbook, or allow writes without a replica
-              (-e upgrade_alone=true).
+              All replicas must be recloned because their data files differ from those on the primary. Rerun the playbook, or add -e upgrade_alone=true to let
+              the primary accept writes before a replica is ready.
           when: "'reject_no_replica' in __upgrade.steps"
 
         # With forks=1, the primary would block waiting for a replica that has not been started.

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Cuts over to the logical copy. A single process on the primary host pauses and resumes all pools together, and a timer on each load balancer resumes them if
 # that process dies. A failed cutover is rolled back.
-- name: Cut over to the copy while the pools are paused
+- name: Cut over to the new cluster while the pools are paused
   hosts: postgresql:balancer
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -37,7 +37,7 @@
             state: resumed
           when: "'resume_earlier_pause' in __upgrade.steps"
 
-        - name: Arm the automatic resume timer on each load balancer
+        - name: Set a fallback timer to resume the pools on each load balancer
           holdfast.persistence.pgbouncer_pool:
             state: armed
             arm: 60

@@ -13,7 +13,7 @@
       ansible.builtin.assert:
         that: ansible_play_hosts | length == ansible_play_hosts_all | length
         fail_msg: >-
-          Stopped before {{ __release_hosts | join(', ') or 'the end' }}: {{ ansible_play_hosts_all | difference(ansible_play_hosts) | join(', ') }} failed.
+          The upgrade was aborted because a task failed on {{ ansible_play_hosts_all | difference(ansible_play_hosts) | join(', ') }}.
           Fix the error above, then rerun upgrade_release.yml to resume.
         quiet: true
       run_once: true

@@ -14,8 +14,8 @@ argument_specs:
         default: ""
       akka_azure_migrate_connection_string:
         description: >-
-          Storage account connection string. Defaults to the C(AZURE_STORAGE_CONNECTION_STRING) environment variable on the controller, which keeps the
-          value out of process listings.
+          Storage account connection string. Defaults to the C(AZURE_STORAGE_CONNECTION_STRING) environment variable on the controller. Use the environment
+          variable to avoid exposing the value in process listings.
         type: str
         default: ""
         no_log: true
@@ -36,7 +36,7 @@ argument_specs:
         type: str
         default: ""
       akka_azure_migrate_accept_adapters:
-        description: Whether to accept the loss of event adapter manifests, which PostgreSQL journals cannot store.
+        description: Whether to discard event adapter manifests, which PostgreSQL journals cannot store.
         type: bool
         default: false
       akka_azure_migrate_mapping:
@@ -53,7 +53,7 @@ argument_specs:
         type: str
         default: ""
       akka_azure_migrate_offsets:
-        description: Stored tag query offsets to convert for the new journal, keyed by a name of your choice. The new offsets are returned in the result.
+        description: Saved tag query offsets, as a mapping of names to offsets. The playbook returns the equivalent offsets in the new journal.
         type: dict
         default: {}
       akka_azure_migrate_dir:

@@ -34,7 +34,7 @@ argument_specs:
         elements: str
         default: []
       akka_export_parallel:
-        description: Number of parts to read in parallel. If set to 0, the export uses two readers, or only one when reading an active database on the primary.
+        description: Number of parallel readers. If set to 0, the export uses one reader for an active database on the primary and two otherwise.
         type: int
         default: 0
       akka_export_rate:

@@ -23,8 +23,8 @@ argument_specs:
         default: false
       confirm_expire:
         description: >-
-          Set to the cluster name to allow protected backups to expire.
-          The last backup of a previous cluster and the last backup without page checksum errors are protected.
+          By default, the last backup of a previous cluster and the last backup without page checksum errors never expire. Set this option to the cluster name
+          to allow them to expire.
         type: str
         default: ""
 # Variable names used by earlier releases.

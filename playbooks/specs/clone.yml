@@ -7,7 +7,7 @@ argument_specs:
       - Accepts the same confirmation and recovery target variables as restore_postgresql.yml. Rerun the playbook to resume after an interruption.
     options:
       clone_source:
-        description: Source cluster and the repository to restore from. The repository is never modified.
+        description: Source cluster and repository to restore from. The repository is never modified.
         type: dict
         default: {}
         options:
@@ -29,7 +29,7 @@ argument_specs:
           key_secret: {description: The S3 secret access key., type: str, no_log: true}
           options: {description: Additional pgBackRest repository options., type: dict, no_log: true}
       clone_sql:
-        description: SQL that runs as the superuser before any client can connect, for example to mask personal data.
+        description: SQL to run as the superuser before clients can connect, for example to mask personal data.
         type: list
         elements: dict
         default: []

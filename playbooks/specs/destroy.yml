@@ -16,7 +16,7 @@ argument_specs:
         choices: [all, valkey]
         default: all
       destroy_repositories:
-        description: Whether to delete backups stored on hosts and disks. Backups in object stores are never deleted.
+        description: Whether to delete backups in file system repositories. Backups in object stores are never deleted.
         type: bool
         default: false
       destroy_packages:

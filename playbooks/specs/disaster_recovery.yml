@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 argument_specs:
   main:
-    short_description: Rebuild the whole cluster on empty hosts from its backups
+    short_description: Rebuild the entire cluster from backups on new hosts
     description:
       - Accepts recovery_kit and the same confirmation and recovery target variables as restore_postgresql.yml. Rerun the playbook to resume after an
         interruption.

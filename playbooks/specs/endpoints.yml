@@ -5,7 +5,7 @@ argument_specs:
     short_description: Generate application connection settings
     description:
       - Creates a directory on the controller for each entry in C(applications), containing language-specific driver settings and a client certificate.
-      - The logins are first tested from a cluster host. Rerun the playbook after changing passwords or certificates.
+      - Each login is tested from a cluster host before the settings are written. Regenerate the settings whenever passwords or certificates change.
     options:
       endpoints_applications:
         description: Applications to generate settings for. Defaults to all applications.
@@ -18,8 +18,8 @@ argument_specs:
         default: ""
       endpoints_path:
         description: >-
-          Directory in which the files will be installed on the application hosts, such as C(/etc/NAME). C(NAME) is replaced with the application name.
-          Used for paths inside the generated files. Defaults to the application's output directory.
+          Base directory for paths in the generated files. Set it to the directory where you will install the files on the application hosts, such as
+          C(/etc/NAME). C(NAME) is replaced with the application name. Defaults to the application's output directory.
         type: str
         default: ""
 # Required inventory groups. At least one group in each list must contain a host.

@@ -20,11 +20,11 @@ argument_specs:
         type: str
         default: ""
       events_export_since:
-        description: Export only events at or after this time, which must include a UTC offset. By default, there is no lower bound.
+        description: Start of the time range to export (inclusive), as a timestamp with a UTC offset. By default, there is no lower bound.
         type: str
         default: ""
       events_export_until:
-        description: Export only events before this time. By default, there is no upper bound.
+        description: End of the time range to export (exclusive). By default, there is no upper bound.
         type: str
         default: ""
       events_export_tenants:
@@ -62,7 +62,7 @@ argument_specs:
         elements: str
         default: []
       events_export_parallel:
-        description: Number of parts to read in parallel. If set to 0, the export uses two readers, or only one when reading an active database on the primary.
+        description: Number of parallel readers. If set to 0, the export uses one reader for an active database on the primary and two otherwise.
         type: int
         default: 0
       events_export_rate:

@@ -41,7 +41,7 @@ argument_specs:
         type: str
         default: ""
       kubernetes_spread:
-        description: Pod anti-affinity type used to place the members of each engine on separate Kubernetes nodes.
+        description: Pod anti-affinity type used to spread the PostgreSQL and Valkey pods across Kubernetes nodes.
         type: str
         choices: [required, preferred]
         default: required
@@ -90,7 +90,7 @@ argument_specs:
         type: str
         default: 0 30 2 * * *
       kubernetes_backup_retention:
-        description: Backup retention period, such as C(30d). Used unless the repository specifies its retention in days.
+        description: Backup retention period, such as C(30d). Ignored if the repository defines a retention period in days.
         type: str
         default: 30d
       kubernetes_pod_monitor:

@@ -4,7 +4,7 @@ argument_specs:
   main:
     short_description: Recover a lost secrets directory
     description:
-      - Rebuilds the directory from the hosts of a running cluster and adds a new CA alongside the one whose key was lost. Services are not affected.
+      - Rebuilds the secrets directory from a running cluster without interrupting services. The CA key cannot be recovered, so a new CA is added.
       - Existing files are kept. Rerun the playbook to resume after an interruption.
     options:
       confirm_recover_secrets:

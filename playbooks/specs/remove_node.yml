@@ -5,7 +5,7 @@ argument_specs:
     short_description: Remove a host from the cluster
     description:
       - Drains the host, removes it from the cluster and deletes its local data. Remove the host from the inventory afterward.
-      - Use --tags with etcd, patroni, balancer or valkey to remove a single component.
+      - To remove a single component, select it with --tags (etcd, patroni, balancer or valkey).
     options:
       remove_node_host:
         description: Inventory name of the host to remove.

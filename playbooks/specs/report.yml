@@ -4,8 +4,8 @@ argument_specs:
   main:
     short_description: Generate an HTML cluster report
     description:
-      - Writes a single HTML file on the controller with diagrams of hosts, leadership, slots, backups, routes and certificates, plus all findings and
-        their remedies. The hosts are not modified.
+      - Writes a single HTML file on the controller. The report shows hosts, leaders, slots, backups, routes and certificates, and lists any problems
+        with suggested fixes. The hosts are not modified.
     options:
       report_file:
         description: Output file on the controller. The parent directory must exist. An existing file is overwritten.

@@ -4,7 +4,7 @@ argument_specs:
   main:
     short_description: Restore the Valkey cluster from a backup
     description:
-      - Keys are distributed across the current shards, regardless of the shard count. Rerun the playbook to resume after an interruption.
+      - The cluster does not need to have the same number of shards as the backup. Rerun the playbook to resume after an interruption.
       - Use --check for a dry run.
     options:
       confirm_restore:

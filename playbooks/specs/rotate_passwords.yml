@@ -4,8 +4,8 @@ argument_specs:
   main:
     short_description: Rotate the generated passwords
     description:
-      - Replaces the passwords without dropping connections. Rerun the playbook to resume after an interruption. Use --tags with postgresql or valkey to
-        select one engine.
+      - Replaces the passwords without dropping connections. Rerun the playbook to resume after an interruption. To rotate only the PostgreSQL or Valkey
+        passwords, use --tags postgresql or --tags valkey.
     options:
       rotate_passwords_users:
         description: Users in patroni_users whose passwords should be rotated. Defaults to all users. Internal service passwords are always rotated.

@@ -5,23 +5,23 @@ argument_specs:
     short_description: Deploy or reconfigure the cluster
     description:
       - Deploys and verifies each cluster component in turn, starting from bare hosts. The playbook is idempotent.
-      - The inventory defines the desired state.
+      - To change the configuration, edit the inventory and rerun the playbook.
     options:
       confirm_retire:
         description: >-
-          Set to the cluster name to revoke the logins, passwords and certificates of applications that are no longer in the inventory.
+          To revoke the logins, passwords and certificates of applications that are no longer in the inventory, set this to the cluster name.
           Otherwise, these credentials are listed but not revoked.
         type: str
         default: ""
       confirm_revoke:
         description: >-
-          Set to the cluster name to revoke undeclared privileges on existing users and databases. Confirmation is required once per user or database.
-          Without it, the privileges are listed but not revoked.
+          To revoke undeclared privileges from existing users and databases, set this to the cluster name. Otherwise, the privileges are only listed.
+          You only need to confirm once for each user or database.
         type: str
         default: ""
       confirm_new_cluster:
         description: >-
-          Set to the cluster name to initialize a new cluster even though a repository contains backups of an earlier one. Those backups are kept.
+          To initialize a new cluster when a repository contains backups of a previous cluster, set this to the cluster name. Existing backups are kept.
         type: str
         default: ""
       site_all_tiers:

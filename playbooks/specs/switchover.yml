@@ -29,7 +29,7 @@ argument_specs:
         type: int
         default: 30
       switchover_lock_delay:
-        description: Number of seconds to block the advisory locks that application daemons use for leader election. Set to 0 to disable the delay.
+        description: Delay in seconds before applications can reacquire advisory locks, giving the previous lock holder time to stop. Set to 0 to disable.
         type: int
         default: 12
       switchover_pause_timeout:

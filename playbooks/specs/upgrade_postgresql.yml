@@ -13,14 +13,14 @@ argument_specs:
         default: ""
       upgrade_action:
         description: >-
-          Action to perform. C(upgrade) runs the upgrade, C(copy) builds a logical copy that stays in sync until you upgrade, C(rehearse) tests an in-place
+          Action to perform. C(upgrade) runs the upgrade, C(copy) sets up a logical replica ahead of the upgrade, C(rehearse) tests an in-place
           upgrade on the latest backup, C(back) rolls back to the old version, and C(cleanup) deletes the old data.
         type: str
         choices: [upgrade, copy, rehearse, back, cleanup]
         default: upgrade
       upgrade_way:
         description: >-
-          Upgrade method. C(in_place) uses pg_upgrade. C(logical) builds a copy through logical replication and cuts over in seconds. C(auto) upgrades in
+          Upgrade method. C(in_place) uses pg_upgrade. C(logical) replicates the data to a new cluster and cuts over in seconds. C(auto) upgrades in
           place if possible and falls back to logical replication.
         type: str
         choices: [auto, in_place, logical]

@@ -100,7 +100,7 @@ class ActionModule(ActionBase):
                 )
         if boolean(given.get(model.HELP, False)):
             DISPLAY.display(usage.render(contracts[playbook], options))
-            return {**result, "failed": True, "msg": "Nothing was done because help=true only prints the usage above."}
+            return {**result, "failed": True, "msg": "Exiting without changes because help=true is set."}
         if faults:
             return {**result, "failed": True, "msg": f"Nothing was changed. {'. '.join(faults)}."}
         if down:

@@ -87,7 +87,9 @@ class Tier:
         self._cluster = variables.of_inventory(loader, task_vars)
         first = next(iter(self._cluster.group("postgresql") + self._cluster.group("valkey")), None)
         if first is None:
-            raise Refusal("The postgresql and valkey groups are both empty", "Add hosts to at least one of them.")
+            raise Refusal(
+                "The postgresql and valkey groups are both empty", "Add hosts to at least one of these groups."
+            )
         self._host = self._cluster.hosts[first]
         self.secrets = self._host["cluster_secrets_dir"]
 
@@ -230,7 +232,7 @@ def refuse_others(contents):
         first = read_if_there(os.path.join(folder, FIRST)) or b""
         if there and settings.NOTE.encode() not in first:
             raise Refusal(
-                f"{folder} contains {', '.join(there)}, which endpoints.yml did not generate",
+                f"{folder} contains files that endpoints.yml did not generate: {', '.join(there)}",
                 "Choose a different endpoints_dir, or move these files.",
             )
 

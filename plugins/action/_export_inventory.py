@@ -107,7 +107,7 @@ def read_hosts(loader, task_vars, arguments):
 def refuse_other_content(folder, files, overwrite):
     """Raise Refusal if the output path is a file or has conflicting content."""
     if os.path.exists(folder) and not os.path.isdir(folder):
-        raise Refusal(f"{folder} is a file", "Set export_inventory_dir to a directory.")
+        raise Refusal(f"{folder} is a file", "Set export_inventory_dir to a directory path.")
     if overwrite or not os.path.isdir(folder) or not os.listdir(folder):
         return
     for name, content in files.items():
@@ -119,7 +119,7 @@ def refuse_other_content(folder, files, overwrite):
         if not same:
             raise Refusal(
                 f"{folder} is not empty and does not match this inventory ({name} would change)",
-                "Set export_inventory_dir to an empty directory, or replace the files with export_inventory_overwrite=true.",
+                "Set export_inventory_dir to an empty directory, or set export_inventory_overwrite=true to overwrite the files.",
             )
 
 

@@ -61,7 +61,7 @@ class ActionModule(ActionBase):
             # The other hosts' firewalls do not allow connections from a new host yet.
             if found and options["peers"] and (silent := self._silent(options["peers"], task_vars)):
                 raise Refusal(
-                    f"{host} cannot reach {', '.join(silent)}, which --limit excludes. If those hosts are running, remove --limit",
+                    f"{host} cannot reach {', '.join(silent)} (excluded by --limit). If those hosts are running, remove --limit",
                     remedy(own, silent),
                 )
         except AnsibleConnectionFailure as error:

@@ -222,7 +222,7 @@ def _message_left(leaving, tiers, verdict):
     """Format the validation result for the inventory without the host being removed."""
     place = f"{leaving} in {', '.join(tiers)}"
     if not verdict.problems:
-        return f"No new inventory problems would result from removing {place}."
+        return f"Removing {place} would not cause any new inventory problems."
     rules = ", ".join(f'"{problem.rule}"' for problem in verdict.problems)
     return (
         f"Nothing was changed. Without {place}, site.yml would reject the inventory:\n{validation.render(verdict.problems)}\n"

@@ -71,7 +71,7 @@ def write(path, directory, inventory):
     if not path:
         raise Refusal("recovery_kit is not set", "Specify the output file with -e recovery_kit=PATH")
     if not inventory["pgbackrest_repositories"]:
-        raise Refusal("The cluster has no backup repository", "Set pgbackrest_repositories, and run site.yml")
+        raise Refusal("The cluster has no backup repository", "Set pgbackrest_repositories and run site.yml")
     if missing := [name for name, value in inventory["secrets"].items() if not value]:
         raise Refusal(f"{directory} has no {', '.join(missing)}", "Run site.yml first")
     old = read(path) if os.path.exists(path) else None

@@ -33,7 +33,7 @@ def keep(folder: str, found: dict[str, str], check_mode: bool) -> list[str]:
             other.append(name)
     if other:
         raise Refusal(
-            f"{folder} and this host have different values for {', '.join(other)}, possibly after an interrupted password rotation",
+            f"Secrets in {folder} differ from those on this host: {', '.join(other)}. A password rotation may have been interrupted",
             "Write the correct value to the file, or delete the file to use this host's value. Then rerun with --limit for this host.",
         )
     return written

@@ -40,7 +40,7 @@ def collect(params: dict, check_mode: bool, now: datetime.datetime, new_authorit
         raise Refusals(
             [
                 f"{os.path.join(params['folder'], 'ca.crt')} is missing. Only site.yml can create a "
-                "CA. Copy the directory from the controller that has it, or run site.yml for a new cluster."
+                "CA. Copy the directory from the original controller, or run site.yml for a new cluster."
             ]
         )
     days = {name: params[name] for name in ("days", "renew_days", "ca_days", "client_days")}

@@ -17,8 +17,8 @@ options:
     type: str
     default: ''
   parallel:
-    description: Number of parts to read in parallel.
-      V(0) selects one reader for an active database on the primary and two readers in all other cases.
+    description: Number of parallel readers.
+      If V(0), one reader is used when exporting an active database from the primary, and two otherwise.
     type: int
     default: 0
   rate:

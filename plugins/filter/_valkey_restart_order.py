@@ -33,7 +33,7 @@ options:
 
 EXAMPLES = r"""
 # cluster and configured are the registered results of valkey_cluster and _valkey_config.
-- name: Show the order
+- name: Show the restart order
   ansible.builtin.debug:
     msg: "{{ cluster.nodes | holdfast.persistence._valkey_restart_order({'node1': configured.instances}) }}"
 """

@@ -23,7 +23,7 @@ options:
 """
 
 EXAMPLES = r"""
-- name: Show the steps
+- name: Show the next steps for this host
   ansible.builtin.debug:
     msg: "{{ lookup('holdfast.persistence._decide', 'switchover').steps }}"
 """

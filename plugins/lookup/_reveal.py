@@ -17,7 +17,7 @@ description:
   - Missing secrets are generated in the same way as with P(holdfast.persistence.secret#lookup).
 options:
   _terms:
-    description: Parts of C(cluster_plan).
+    description: Values from C(cluster_plan) that may contain secret references.
     required: true
 """
 

@@ -13,8 +13,8 @@ version_added: 0.3.0
 author: The holdfast.persistence authors (@holdfast)
 description:
   - This lookup is private to the collection. It can change or be removed in any release.
-  - Unlike P(ansible.builtin.template#lookup), this lookup does not make a deep copy of all variables first. That copy takes longer than the
-    rendering itself.
+  - Unlike P(ansible.builtin.template#lookup), this lookup does not deep-copy all variables before rendering,
+    so it is faster.
 options:
   _terms:
     description: Names of files in the role's C(templates) directory.

@@ -17,7 +17,8 @@ description:
   - This module is private to the collection. It can change or be removed in any release.
   - Reads events from Azure Table Storage and snapshots from Azure Blob Storage, unwraps their envelopes, and writes an archive that
     M(holdfast.persistence.akka_import) can load into Akka.Persistence.Sql tables.
-  - Data listed in O(known) is skipped. You can run the module repeatedly while actors are writing. Run it a final time after they stop.
+  - Exports are incremental and skip the data listed in O(known), so you can run the module repeatedly while the application is live. Run a
+    final export after stopping the application.
   - If an archive is incomplete or has not been imported yet, the next run appends to it. Delete the archive directory after importing it.
   - The C(akka_azure_migrate) playbook automates the entire migration.
 options:
@@ -130,16 +131,15 @@ actors:
   sample: 37
 foreign_snapshots:
   description: >-
-    Persistence IDs for which the Azure plugin would load another actor's snapshot. Each ID is mapped to the ID of the other actor. This
-    problem does
-    not affect the archive.
+    Persistence IDs affected by an Azure plugin bug that loads another actor's snapshot, mapped to that actor's ID. The archive contains the
+    correct snapshots.
   type: dict
   returned: success
   sample: {account-2: account-20}
 half_written:
   description:
-    - Persistence IDs whose tags were rejected by Azure because the ID contains C(/). The plugin reported these writes as failed, but the
-      events are in the journal and are migrated.
+    - Persistence IDs whose tags were rejected by Azure because the ID contains C(/). Although the plugin reported these writes as failed,
+      the events were stored and are included in the migration.
   type: list
   elements: str
   returned: success

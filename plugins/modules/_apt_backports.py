@@ -15,11 +15,11 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Finds the release's source in C(/etc/apt/sources.list) and C(/etc/apt/sources.list.d), then adds a source with the same mirror and key
-    for the backports suite or O(suite).
+  - Looks up the APT repository for O(release) in C(/etc/apt/sources.list) and C(/etc/apt/sources.list.d), then adds an entry for O(suite)
+    (backports by default) that uses the same mirror and signing key.
   - No source is added if the suite is already configured.
-  - Debian backports have a low priority and are used only for packages that are unavailable elsewhere. Any other
-    suite requires O(packages), to prevent the entire host from being upgraded to it.
+  - Debian backports have a low priority and are used only for packages that are unavailable elsewhere. For any other suite, you must list
+    the packages to pin in O(packages). Otherwise, APT would upgrade all packages from that suite.
 options:
   release:
     description: Release codename, for example V(bookworm).
@@ -36,19 +36,19 @@ options:
     elements: str
     default: []
   preferences:
-    description: Path to the apt preferences file that pins O(packages). It is written before the source file.
+    description: Path to the apt preferences file that pins O(packages). It is written before the APT sources file.
     type: path
     default: /etc/apt/preferences.d/holdfast-backports
   path:
-    description: Path to the source file.
+    description: Path to the APT sources file.
     type: path
     default: /etc/apt/sources.list.d/holdfast-backports.sources
 attributes:
   check_mode:
-    description: Reports whether the source and preferences files would change.
+    description: Reports whether the APT sources and preferences files would change.
     support: full
   diff_mode:
-    description: Shows changes to the source and preferences files.
+    description: Shows changes to the APT sources and preferences files.
     support: full
 """
 
@@ -66,7 +66,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 path:
-  description: Path to the source file. Empty if another file already provides the suite.
+  description: Path to the APT sources file. Empty if another file already provides the suite.
   type: str
   returned: always
   sample: /etc/apt/sources.list.d/holdfast-backports.sources
@@ -121,12 +121,12 @@ def main() -> None:
     params = module.params
     if params["suite"] not in (None, "", f"{params['release']}-backports") and not params["packages"]:
         module.fail_json(
-            msg=f"Suite {params['suite']} requires the packages option; otherwise the entire host would be upgraded to it."
+            msg=f"The packages option is required for suite {params['suite']} to prevent a full distribution upgrade."
         )
     try:
         module.exit_json(**run(module))
     except LookupError as error:
-        module.fail_json(msg=f"{error.args[0]}. Add a source for the suite manually and rerun the playbook.")
+        module.fail_json(msg=f"{error.args[0]}. Add the APT repository manually and rerun the playbook.")
     except OSError as error:
         module.fail_json(msg=str(error))
 

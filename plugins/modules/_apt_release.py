@@ -15,7 +15,7 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Updates the suite names to the target release in C(/etc/apt/sources.list) and C(/etc/apt/sources.list.d).
+  - Replaces the current release codename with the target codename in C(/etc/apt/sources.list) and C(/etc/apt/sources.list.d).
   - Mirrors, components, keys and disabled sources are left unchanged.
   - Does not update the package lists or upgrade any packages.
 options:
@@ -32,7 +32,7 @@ attributes:
     description: Reports which files would change.
     support: full
   diff_mode:
-    description: Shows changes to the source files.
+    description: Shows changes to the APT sources files.
     support: full
 seealso:
   - module: holdfast.persistence._apt_backports
@@ -53,8 +53,8 @@ EXAMPLES = r"""
 RETURN = r"""
 foreign:
   description:
-    - Third-party suites that contain the O(former) codename, each prefixed with its file path.
-    - If any such suites are found, no files are changed.
+    - Suites of third-party APT repositories that refer to the old release (O(former)). Each entry starts with the file path.
+    - No files are changed unless this list is empty.
   type: list
   elements: str
   returned: always

@@ -15,11 +15,11 @@ author: The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
   - Reads the playbook's specification, C(playbooks/specs/NAME.yml), and those of the playbooks it runs.
-  - Reports all errors together, before anything is changed. These include unknown C(--extra-vars) that resemble or share a prefix with
-    a known variable, invalid option values, and role variables of the wrong type.
-  - Also fails if the playbook would do nothing because C(--tags) matches none of its tags or its target groups are empty.
+  - Reports all errors together, before anything is changed. These include invalid option values, role variables of the wrong type, and
+    likely typos in C(--extra-vars). An unknown variable is treated as a typo if its name is similar to a known name or has the same prefix.
+  - Also fails if C(--tags) does not match any of the playbook's tags, or if the target groups are empty.
   - Accepts user-defined variables, variables that begin with C(ansible_), and those listed in C(preflight_extra_variables).
-  - If the C(help) variable is true, the task prints the playbook's options and then fails.
+  - If the C(help) variable is true, the task prints the playbook's options and then fails intentionally to stop the run.
   - This action plugin runs on the controller and makes no changes. Run it once per play.
 attributes:
   check_mode:

@@ -18,8 +18,8 @@ description:
     of every host in the play. Variables that match the role defaults are omitted.
   - Unsupported settings, pending decisions and required secrets are documented in comments next to the variables and in a README.md.
   - This action plugin runs on the controller. It does not connect to any host or write any secrets.
-  - Fails if the directory already exists and its contents differ. If O(overwrite) is true, the module succeeds and only the inventory files
-    are replaced.
+  - Fails if the output directory already exists with different contents, unless O(overwrite) is true. Only the inventory files are ever
+    overwritten.
 options:
   folder:
     description: Output directory for the inventory.

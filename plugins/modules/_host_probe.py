@@ -14,10 +14,11 @@ version_added: 0.3.0
 author: The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Gathers facts about the OS release, memory, clock, file systems, addresses, listening ports and existing data directories of a host in a
-    single task.
+  - Gathers host facts in a single task, including the OS release, memory, clock, file systems, addresses, listening ports and existing data
+    directories.
   - Works on an unconfigured host and makes no changes.
-  - An action plugin adds O(ignore:clock), the lower and upper bounds of the host's clock offset from the controller.
+  - The action plugin also estimates the clock offset between the host and the controller, and returns its lower and upper bounds in
+    O(ignore:clock).
   - Requires root privileges to identify listening processes and read data directories.
 attributes:
   check_mode:
@@ -279,7 +280,7 @@ postgresql_programs:
   returned: always
   sample: ["17"]
 managed:
-  description: State of the managed resources, which the roles use to skip unnecessary tasks.
+  description: Current state of the resources managed by this collection. The roles use it to skip unnecessary tasks.
   type: dict
   returned: always
   sample: {packages: [patroni], users: [pgbouncer], files: [], pgbouncer_user: pgbouncer, closed_ports: true}
@@ -288,7 +289,7 @@ managed:
     versions: {description: The version of each installed component., type: dict}
     package_source: {description: The apt source added by the C(host) role., type: str}
     dpkg_interrupted: {description: Whether a package installation was interrupted., type: bool}
-    users: {description: The collection's system users that exist on the host., type: list, elements: str}
+    users: {description: Existing system users managed by this collection., type: list, elements: str}
     files: {description: Files whose presence indicates that the C(host) and C(monitoring) roles have already run., type: list, elements:
       str}
     pgbouncer_user: {description: Owner of the PgBouncer private key file., type: str}
@@ -652,7 +653,7 @@ def check_packages(module):
     try:
         module.exit_json(changed=False, **apt.inspect(**module.params["wanted"]))
     except LookupError as error:
-        module.fail_json(msg=f"{error.args[0]}. Add a source for the suite manually and rerun the playbook.")
+        module.fail_json(msg=f"{error.args[0]}. Add the APT repository manually and rerun the playbook.")
     except OSError as error:
         module.fail_json(msg=f"Cannot check that the required packages are available: {error}")
 

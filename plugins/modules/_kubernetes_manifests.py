@@ -16,7 +16,7 @@ description:
   - This module is private to the collection. It can change or be removed in any release.
   - Generates a CloudNativePG Cluster, a Valkey StatefulSet and their Secrets from the inventory.
   - This action plugin runs on the controller and does not connect to the hosts or to Kubernetes.
-  - Fails before writing any files if CloudNativePG would reject the configuration or if it cannot be deployed on Kubernetes.
+  - Fails without writing any files if the configuration is incompatible with CloudNativePG or Kubernetes.
 options:
   options:
     description: Dictionary of C(kubernetes.yml) playbook options.

@@ -3,7 +3,7 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Report available package upgrades and services that are running outdated code."""
+"""Report available package upgrades and services that need a restart."""
 
 from __future__ import annotations
 
@@ -16,8 +16,8 @@ author:
 description:
   - This module is private to the collection. It can change or be removed in any release.
   - Compares the installed versions with the candidates in the host's apt package lists.
-  - A service needs a restart if its executable was replaced after the service started, regardless of the upgrade method. For services
-    written in an interpreted language, the start time is compared with the time their packages were unpacked.
+  - A service needs a restart if its executable was replaced after the service started. A service written in an interpreted language needs a
+    restart if its packages were installed or upgraded after it started.
 options:
   programs:
     description: Services to inspect.
@@ -26,7 +26,8 @@ options:
     required: true
     suboptions:
       name:
-        description: Name of the systemd unit whose main process is inspected. Can be any label if O(programs[].pid_file) is set.
+        description: Name of the systemd unit whose main process is inspected. If O(programs[].pid_file) is set, this is only a display
+          name.
         type: str
         required: true
       packages:
@@ -38,7 +39,7 @@ options:
         description: PID file of a process to inspect instead of the unit's main process. The PID must be on the first line.
         type: path
   upgrades:
-    description: Whether to check for newer packages. If V(false), only services running outdated code are reported.
+    description: Whether to check for newer packages. If V(false), only services that need a restart are reported.
     type: bool
     default: true
 attributes:
@@ -58,7 +59,7 @@ EXAMPLES = r"""
         packages: [etcd-server]
   become: true
 
-- name: Find services running outdated code
+- name: Find services that need a restart
   holdfast.persistence._package_status:
     programs:
       - name: haproxy.service
@@ -77,13 +78,13 @@ newer:
   returned: success
   sample: [etcd-server]
 outdated:
-  description: Names of the services running outdated code.
+  description: Names of the services that need a restart.
   type: list
   elements: str
   returned: success
   sample: [etcd.service]
 reasons:
-  description: Available upgrades and reasons for a restart, one per line.
+  description: Available upgrades and the reasons why services need a restart, one per line.
   type: list
   elements: str
   returned: success

@@ -18,12 +18,13 @@ description:
   - Runs on the controller and reads the secret names from C(cluster_plan). Each step is safe to repeat.
 options:
   engine:
-    description: The role whose secrets are rotated.
+    description: Service to rotate passwords for.
     type: str
     choices: [patroni, valkey]
     required: true
   step:
-    description: V(begin) validates any supplied passwords and generates the rest, V(switch) makes them current, and V(finish) deletes the
+    description: V(begin) validates any supplied passwords and generates the rest, V(switch) activates the new passwords, and V(finish)
+      deletes the
       old ones.
     type: str
     choices: [begin, switch, finish]

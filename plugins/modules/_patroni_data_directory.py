@@ -18,8 +18,8 @@ description:
   - Fails unless O(path) is missing, is empty, or belongs to the Patroni cluster O(cluster_name). Makes no changes unless
     O(undo_bootstrap) is set.
   - The check is skipped if Patroni is already running on this host and responds at O(url).
-  - Otherwise, the system identifier must match the one reported by O(peers). If no peer responds, the directory must previously have been
-    managed by Patroni as O(cluster_name).
+  - Otherwise, the system identifier must match the one reported by O(peers). If no peer responds, the directory is accepted only if Patroni
+    previously used it for the cluster O(cluster_name).
 options:
   path:
     description: The data directory.

@@ -15,7 +15,8 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Patroni would restart all replicas simultaneously to copy a new slot, so this module first copies the slot to one replica at a time.
+  - When a slot is added, Patroni normally copies it to all replicas and restarts them simultaneously. To avoid this, the module copies the
+    slot in advance and restarts one replica at a time.
   - The slots must be listed in Patroni's C(ignore_slots) setting.
 extends_documentation_fragment:
   - holdfast.persistence.patroni
@@ -23,7 +24,8 @@ options:
   step:
     description:
       - V(create) creates new slots on the primary and drops the slots marked as absent.
-      - V(copy) copies the new slots to a replica and restarts it. A member that cannot be promoted drops its copies instead.
+      - V(copy) copies the new slots to a replica and restarts it. If the replica is not eligible for promotion, the slots are dropped from
+        it instead.
       - V(publish) adds the primary's slots to Patroni's configuration.
     type: str
     choices: [create, copy, publish]
@@ -43,7 +45,8 @@ options:
     elements: str
     default: []
   recovered:
-    description: Whether the data comes from a backup or another site. If so, C(check.yml) reports a new slot as recreated.
+    description: Whether the cluster was restored from a backup or replicated from another site. If true, C(check.yml) warns
+      that any slot created by this run was recreated.
     type: bool
     default: false
   port:
@@ -83,7 +86,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 new:
-  description: Slots that were not yet managed by Patroni.
+  description: Slots that were missing from Patroni's configuration.
   type: list
   elements: str
   returned: success

@@ -15,7 +15,8 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Runs on the leader. The module checks the other site, waits for replication, and changes C(standby_cluster) in Patroni's configuration.
+  - Run this module on the leader. It checks the remote site, waits for replication to catch up, and updates C(standby_cluster) in Patroni's
+    configuration.
   - On failure, the module still reports a change if the configuration may have been updated.
 options:
   state:
@@ -34,7 +35,8 @@ options:
     type: bool
     default: false
   checkpoint:
-    description: Shutdown checkpoint LSN of a stopped upstream server, used for promotion. If set, the upstream server is not contacted.
+    description: Shutdown checkpoint LSN of the stopped upstream server. WAL must be replayed up to this LSN before promotion. If set, the
+      upstream server is not contacted.
     type: str
   wait:
     description: Maximum number of seconds to wait for replication to catch up.

@@ -28,8 +28,8 @@ options:
       - V(guard) fails if starting Patroni would put a restore, the archive or existing backups at risk.
       - V(validate) checks directories and disk space. V(begin) records the plan.
       - V(stop_replica) and V(stop_primary) stop and disable Patroni.
-      - V(restore) moves the current data aside and restores the backup. V(set_aside) prepares a replica to be cloned.
-      - V(verify) recovers to the target in isolation, runs O(probes) and sets the passwords of O(users).
+      - V(restore) moves the current data aside and restores the backup. V(set_aside) prepares a replica for reinitialization.
+      - V(verify) replays WAL up to the recovery target on an isolated server, runs O(probes) and sets the passwords of O(users).
       - V(reset_dcs) removes the cluster from etcd. V(roll_back) moves the original data back into place.
       - V(serve) records that all members are running. V(finish) completes the restore.
       - V(cleanup) deletes the data preserved by earlier restores.
@@ -109,7 +109,7 @@ options:
     elements: str
     default: []
   action:
-    description: Operation to plan in the V(plan) step.
+    description: Operation to perform. Used by the V(plan) step.
     type: str
     choices: [restore, back, cleanup]
     default: restore
@@ -147,7 +147,7 @@ options:
     type: bool
     default: false
   new_cluster:
-    description: Whether V(guard) allows a new cluster even if backups exist.
+    description: Whether the V(guard) step allows bootstrapping a new cluster even if backups exist.
     type: bool
     default: false
   restore:
@@ -183,13 +183,13 @@ options:
         type: str
         required: true
   timeout:
-    description: Maximum number of seconds to wait for recovery, or for another step to finish.
+    description: Maximum number of seconds to wait for recovery or a previously started step to finish.
     type: int
     default: 3600
 attributes:
   check_mode:
     description: >-
-      Runs the V(inspect), V(preview), V(plan), V(guard) and V(validate) steps normally. The other steps report a change without making it.
+      Runs the V(inspect), V(preview), V(plan), V(guard) and V(validate) steps normally. The other steps report C(changed) but do nothing.
     support: full
   diff_mode:
     description: Does not return a diff.
@@ -240,7 +240,7 @@ steps:
   returned: O(step=plan)
   sample: [stop_replica, set_aside, start_replica]
 restore:
-  description: State of the restore. The plan is included only on the restore host, which is named in C(host).
+  description: State of the restore. The plan is included only for the host that restores the backup (see the C(host) key).
   type: dict
   returned: O(step=plan)
   sample: {id: 20261126T041243Z, host: node1, phase: planned}
@@ -250,7 +250,7 @@ summary:
   returned: O(step=plan), and O(step=preview) if a suitable backup exists
   sample: Restoring node1 to latest from backup 20261126-041243F on timeline 1.
 problem:
-  description: Reason that no backup in O(sources) can be restored. Another host may have access to a usable repository.
+  description: Error message explaining why this host cannot restore any backup from O(sources). The result may differ on other hosts.
   type: str
   returned: O(step=preview) if no suitable backup exists
   sample: The repositories contain no backup of this cluster
@@ -367,7 +367,7 @@ def preview(module: AnsibleModule, local: LocalHost) -> dict[str, Any]:
         return {"problem": str(error)}
     backup = f"backup {chosen.backup.label} of {stanza} ({chosen.backup.size >> 20} MiB)"
     return {
-        "summary": f"Found {backup}, which can be recovered to {steps.describe(params['request'])} on timeline {chosen.timeline}."
+        "summary": f"Found {backup}, which can be restored to {steps.describe(params['request'])} on timeline {chosen.timeline}."
     }
 
 

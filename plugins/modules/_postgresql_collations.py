@@ -14,7 +14,8 @@ version_added: 0.3.0
 author: The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Compares the collation versions in the catalogs with those of the installed libraries, and records the new versions after the rebuild.
+  - Compares the collation versions in the catalogs with those of the installed libraries, rebuilds the affected indexes, and records the
+    new versions.
   - Indexes are rebuilt concurrently unless they back an exclusion constraint. The module does nothing on a replica.
 options:
   login_unix_socket: {description: Directory containing the PostgreSQL Unix socket., type: path, default: /var/run/postgresql}

@@ -18,11 +18,11 @@ description:
     C(DROP ROLE).
   - Run this module on the primary first, and then on every replica.
 options:
-  locked: {description: Users for which login is disabled., type: list, elements: str, default: []}
+  locked: {description: Users to set to C(NOLOGIN)., type: list, elements: str, default: []}
   retired: {description: Users to lock out. Their passwords are also removed., type: list, elements: str, default: []}
   absent: {description: Users to drop. The module fails if any of them owns objects., type: list, elements: str, default: []}
   pools:
-    description: The PgBouncer instances from which the users are disconnected.
+    description: PgBouncer instances to disconnect the users from.
     type: dict
     suboptions:
       hosts: {description: PgBouncer addresses keyed by host name., type: dict, required: true}

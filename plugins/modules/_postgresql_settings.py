@@ -16,7 +16,7 @@ author:
 description:
   - This module is private to the collection. It can change or be removed in any release.
   - Validates names, units, ranges and choices against C(pg_settings) on the local server, and fails with a list of all problems.
-    Invalid settings would otherwise be logged and ignored by Patroni, or prevent PostgreSQL from restarting.
+    Without this check, an invalid setting could be ignored by Patroni with only a log message, or could prevent PostgreSQL from restarting.
   - Run this module on a PostgreSQL host as a system user that can log in as a superuser. It makes no changes.
 options:
   parameters:
@@ -136,7 +136,7 @@ def slots_in_use(params: dict[str, Any]) -> Iterator[str]:
         for name in (one for one in slots.existing(session) if not one.startswith(TRANSIENT_SLOTS)):
             yield (
                 f"wal_level would be {level}, so the logical slot {name} would prevent PostgreSQL from starting. "
-                "Add the slot to patroni_logical_slots. To drop it, set `state: absent`"
+                "Add the slot to patroni_logical_slots to keep it, or add it with `state: absent` to drop it"
             )
 
 

@@ -54,7 +54,7 @@ options:
         type: str
         default: ""
   accept:
-    description: Known risks that you accept. These risks do not cause the check to fail.
+    description: Risks to acknowledge so that they do not block adoption.
     type: list
     elements: str
     choices: [altered, certificate, collation, md5, slots, unlogged]
@@ -114,7 +114,7 @@ adopted:
   returned: success
   sample: true
 position:
-  description: Final WAL position. Returned with O(state=stopped), or if the server had already been stopped.
+  description: WAL position at shutdown. Returned if O(state=stopped) or if the server was already stopped.
   type: str
   returned: success
   sample: 0/3000060

@@ -16,15 +16,15 @@ author:
 description:
   - This module is private to the collection. It can change or be removed in any release.
   - Each call runs one step of C(upgrade_postgresql.yml). Completed steps are skipped, so an interrupted upgrade can be resumed.
-  - The primary is upgraded in place with C(pg_upgrade --link). Replicas are rebuilt from their own files and the primary's catalogs.
+  - The primary is upgraded in place with C(pg_upgrade --link). Each replica reuses its existing data files and receives the upgraded system
+    catalogs from the primary.
   - The old data directory is kept until O(step=cleanup).
 options:
   step:
     description:
       - V(inspect) reports the upgrade state of this host.
-      - V(plan) reports upgrade blockers. If O(lead) is set, it also inspects both versions and tests the schema in an empty cluster running
-        the
-        new version.
+      - V(plan) reports upgrade blockers. If O(lead) is set, it also checks the old and new PostgreSQL installations and runs a test restore
+        of the schema into an empty cluster running the new version.
       - V(prepare) initializes the new cluster on the primary and runs a checkpoint on every host.
       - V(stop) stops Patroni and PostgreSQL. Patroni must be paused.
       - V(upgrade) runs C(pg_upgrade) on the stopped primary. Errors are returned in RV(problem).

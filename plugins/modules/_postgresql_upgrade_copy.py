@@ -17,19 +17,22 @@ description:
   - This module is private to the collection. It can change or be removed in any release.
   - Each call runs one step of C(upgrade_postgresql.yml) with C(upgrade_way=logical). Completed steps are skipped, so an interrupted
     upgrade can be resumed. M(holdfast.persistence._postgresql_upgrade) handles the steps after the cutover.
-  - The new cluster, called the copy, runs alongside the old server on the primary host and has standbys on the other hosts. Logical
-    replication keeps it in sync. Downtime is limited to the cutover and does not depend on the data size.
-  - This method supports upgrades that C(pg_upgrade) does not, such as an upgrade to a minor release that predates the running one. The old
-    data is left intact.
+  - The new cluster runs alongside the old server on the primary host and has standbys on the other hosts. Logical replication keeps it in
+    sync. Downtime is limited to the cutover and does not depend on the data size.
+  - This method also works in some cases where C(pg_upgrade) fails, for example when the target version was released before the minor
+    version currently running. The old data is left intact.
 options:
   step:
     description:
-      - V(plan) reports upgrade blockers. If O(lead) is set, it also inspects both versions and tests the schemas in an empty cluster.
-      - V(make) creates and starts an empty copy on the primary host. If O(source) is set, it creates a standby on another host instead.
+      - V(plan) reports upgrade blockers. If O(lead) is set, it also checks the old and new PostgreSQL installations and runs a test restore
+        of the schemas into an empty cluster.
+      - V(make) creates and starts the new, empty cluster on the primary host. If O(source) is set, it creates a standby on another host
+        instead.
       - V(copy) copies roles, schemas and rows, builds indexes and collects statistics. This can take hours but causes no downtime.
-      - V(prove) compares schemas and tables and tests the deferred DDL. It must run before V(switch).
-      - V(switch) pauses client traffic, applies the remaining changes, stops the old server and starts Patroni as leader on the copy.
-        Without O(lead), it stops Patroni as soon as the old primary shuts down.
+      - V(prove) compares the schemas and tables of the old and new clusters, and tests the DDL that will run at cutover. This step must run
+        before V(switch).
+      - V(switch) pauses client traffic, applies the remaining changes, stops the old server and starts Patroni as the leader of the new
+        cluster. On replicas (O(lead=false)), this step stops Patroni as soon as the old primary shuts down.
       - V(tidy) removes the upgrade's replication objects from the old server once it is the primary again.
     type: str
     choices: [plan, make, copy, prove, switch, tidy]
@@ -83,8 +86,8 @@ options:
     default: 30
   pools:
     description:
-      - PgBouncer instances to pause. Beforehand, set a resume timer on each instance by running M(holdfast.persistence.pgbouncer_pool) with
-        V(state=armed).
+      - PgBouncer instances to pause. First run M(holdfast.persistence.pgbouncer_pool) with V(state=armed) on each instance, so that it
+        resumes automatically if the cutover is interrupted.
     type: dict
     suboptions:
       hosts:

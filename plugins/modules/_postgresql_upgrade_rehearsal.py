@@ -16,8 +16,8 @@ author:
 description:
   - This module is private to the collection. It can change or be removed in any release.
   - Restores the latest physical backup to an isolated instance on this host, upgrades it with C(pg_upgrade), and then deletes the instance.
-  - Estimates the duration of the actual upgrade. The host must have enough disk space and must be configured for restore drills by the
-    C(backup) role.
+  - The rehearsal provides an estimate of how long the actual upgrade will take. It requires a host that the C(backup) role has configured
+    for restore drills, with enough disk space for the restored backup.
   - The result is stored with the restore drill results. An interrupted rehearsal is recorded as failed.
 options:
   step:
@@ -77,7 +77,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 problem:
-  description: Reason that a new rehearsal is required. Empty if the last rehearsal succeeded and is recent enough.
+  description: The reason why a new rehearsal is required. Empty if the last rehearsal succeeded and is recent enough.
   type: str
   returned: with O(step=inspect), and in check mode
   sample: the upgrade to PostgreSQL 17 was not rehearsed
@@ -182,7 +182,7 @@ def main() -> None:
             module.exit_json(changed=False, **inspect(module.params["version"]))
         module.exit_json(changed=True, **run(contexts.load(), module.params))
     except (Refusal, OSError) as error:
-        module.fail_json(msg=f"The cluster was not changed. The upgrade rehearsal failed or could not run: {error}")
+        module.fail_json(msg=f"The upgrade rehearsal failed or could not run (the cluster was not changed): {error}")
 
 
 if __name__ == "__main__":

@@ -51,7 +51,8 @@ options:
     type: bool
     default: true
   leaving_host:
-    description: Name of a host that is being removed from the groups selected by C(--tags). Only the remaining topology is validated.
+    description: Name of a host that is being removed from the groups selected by C(--tags). If set, the module only checks that the
+      topology is valid without this host.
     type: str
     default: ""
 seealso:
@@ -102,7 +103,7 @@ problems:
       description: Either V(problem) or V(warning).
       type: str
     where:
-      description: The affected hosts and variable as a single string.
+      description: Human-readable location of the problem (host names and variable name).
       type: str
     hosts:
       description: Names of the affected hosts. Empty if the problem applies to the entire inventory.

@@ -15,7 +15,8 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - C(meta/runtime.yml) routes other modules through the C(_progress) action plugin. Do not call this module directly.
+  - Do not call this module directly. It documents the C(_progress) action plugin, which is assigned to long-running modules in
+    C(meta/runtime.yml).
   - Prints the progress, rate and remaining time every 10 seconds, or the elapsed time if no progress information is available.
 options: {}
 attributes:

@@ -29,7 +29,8 @@ options:
     default: {}
   candidates:
     description:
-      - Options that vary between candidates, each with a list of values. The first candidate uses the first value of each list, and so on.
+      - Module options that differ for each server to try. Each option maps to a list of values. The first attempt uses the first value in
+        each list, and so on.
       - If omitted, the module runs once with O(options).
     type: dict
     default: {}

@@ -17,7 +17,7 @@ description:
   - The kit is an Ansible Vault file on the controller. Its passphrase is read from E(HOLDFAST_KIT_PASSPHRASE).
 options:
   action: {description: Operation to perform., type: str, choices: [write, restore], required: true}
-  path: {description: "Path of the kit. If empty, V(restore) only checks that all passphrases are present.", type: path, default: ""}
+  path: {description: "Path to the kit. If empty, O(action=restore) only checks for missing passphrases.", type: path, default: ""}
 attributes:
   check_mode: {description: Validates the kit without writing any files., support: full}
   diff_mode: {description: "Does not return a diff, because the kit contains secrets.", support: none}

@@ -20,10 +20,11 @@ description:
   - With O(view=check), runs the health checks, prints each finding with its remedy, and fails if any finding has severity O(fail_on) or
     higher.
   - With O(view=report), runs the health checks and writes the status and findings to a single HTML file.
-  - Runs on the controller and uses C(cluster_plan) and the results that each host has registered as C(__status) and C(__status_again).
+  - Runs on the controller. Reads C(cluster_plan) and each host's registered variables C(__status) and C(__status_again).
 options:
   view:
-    description: Whether to show the cluster status, the findings, or an HTML report with both.
+    description: Type of output. V(status) shows the cluster status, V(check) shows health check findings, and V(report) writes both to an
+      HTML file.
     type: str
     choices: [status, check, report]
     default: status

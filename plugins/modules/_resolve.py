@@ -9,12 +9,12 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: _resolve
-short_description: Resolve the inventory into a plan for each host
+short_description: Compute each host's configuration from the inventory
 version_added: 0.3.0
 author: The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Evaluates the inventory once, on the controller, and returns each host's part of the cluster configuration as plain data without
+  - Evaluates the inventory once on the controller and returns the resolved configuration (the plan) for each host. The result contains no
     secrets.
   - The P(holdfast.persistence.cluster#role) role stores each host's plan in C(cluster_plan), from which the other roles render their
     configuration.

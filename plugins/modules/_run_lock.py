@@ -145,8 +145,8 @@ def main() -> None:
     if other:
         module.fail_json(
             holder=other["id"],
-            msg=f"Nothing was changed. The cluster is locked by {other['who']}. Wait for that run to finish, then rerun the playbook. "
-            f"A stale lock expires after {params['seconds']} s.",
+            msg=f"The cluster is locked by {other['who']}. Wait for that run to finish, then rerun the playbook. "
+            f"A stale lock expires after {params['seconds']} s. Nothing was changed.",
         )
     module.exit_json(changed=False, taken=taken)
 

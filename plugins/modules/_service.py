@@ -15,16 +15,16 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Removes units and paths, installs helper programs, writes files and manages units, in that order. All steps run in a single module
-    invocation.
-  - Use this module instead of handlers. C(/run/holdfast/units) records the file contents that each unit has loaded. If a run is interrupted
-    between writing a file and restarting the unit, the next run performs the restart. If no record exists, a file is considered loaded if
-    it
-    has not changed since the unit started.
+  - First removes unwanted units and paths, then installs helper programs and writes files, and finally brings the units to the requested
+    state. All steps run in a single module invocation.
+  - Unlike a handler, this module does not lose a pending restart when a run is interrupted. It tracks the file versions that each unit has
+    loaded in C(/run/holdfast/units), so the next run can perform the restart. If no record exists, a file is considered loaded if it has
+    not changed since the unit started.
   - Entries in O(files), O(units) and O(programs) can be nested lists. An entry is skipped if its C(only_if) key is false.
   - A helper program is a file C(roles/ROLE/files/NAME.py) that defines a C(main) function. It is installed in
-    C(/usr/local/lib/holdfast/programs/NAME) along with its imported modules. The first existing unit among C(NAME.path), C(NAME.timer) and
-    C(NAME.service) is enabled and started. A service is restarted when its code, settings or unit change.
+    C(/usr/local/lib/holdfast/programs/NAME) along with its imported modules. The module looks for C(NAME.path), C(NAME.timer) and
+    C(NAME.service), in that order, and enables and starts the first one it finds. A service is restarted when its code, settings or unit
+    change.
 options:
   files:
     description:
@@ -40,8 +40,8 @@ options:
         C(no_block).
       - A unit is restarted if a file in C(restart_on) has changed since it was loaded, and reloaded if a file in C(reload_on) has changed.
       - C(restart_by) is a command that replaces C(systemctl restart). C(guard) is a command that runs before a restart and must succeed
-        within
-        C(guard_timeout) seconds. C(starts) lists the units that this unit activates. Their unit files must also be loaded by systemd.
+        within C(guard_timeout) seconds. C(starts) lists the units that this unit activates. A change to their unit files also triggers
+        C(systemctl daemon-reload).
       - Actions listed in C(defer), such as C(restart), are skipped, and the affected units are returned in RV(deferred).
     type: list
     elements: raw
@@ -74,7 +74,7 @@ options:
     default: []
 attributes:
   check_mode:
-    description: Reports what would be installed, written, restarted and deleted. Nothing is deferred.
+    description: Reports what would be installed, written, restarted and deleted. C(defer) is ignored in check mode.
     support: full
   diff_mode:
     description: Shows the changed lines, except in sensitive files.

@@ -16,8 +16,8 @@ author:
 description:
   - This module is private to the collection. It can change or be removed in any release.
   - Called by the M(holdfast.persistence._service) action, which prepares the code and files. Use that action instead.
-  - C(/usr/local/lib/holdfast/programs/NAME) is a symbolic link to a build in the same directory. A new build is fully written and
-    compiled before the link is switched, so a starting service or an interrupted run never sees a partial build.
+  - C(/usr/local/lib/holdfast/programs/NAME) is a symbolic link to the current version of the program, stored in the same directory. The
+    link is updated only after a new version has been fully written and compiled, so a service never starts from a partial installation.
 options:
   programs:
     description: Helper programs to install or remove.
@@ -31,7 +31,7 @@ options:
         type: dict
         default: {}
       commands:
-        description: Launcher paths, which are excluded from the cleanup of legacy files.
+        description: Paths of the program's launcher scripts. These are kept when legacy files are removed.
         type: list
         elements: path
         default: []
@@ -42,7 +42,7 @@ options:
     default: []
     suboptions:
       path: {description: Absolute path., type: path, required: true}
-      content: {description: "Content of the file. A trailing NUL is removed. If omitted, the path is created as a directory.", type: str}
+      content: {description: "File content. If omitted, a directory is created instead. Any trailing NUL byte is stripped.", type: str}
       owner: {description: Name of the user that owns the file., type: str, default: root}
       group: {description: Name of the group that owns the file. Defaults to the owner's name., type: str}
       mode: {description: "Permissions in octal. The default is V(0644), or V(0755) for a directory.", type: str}

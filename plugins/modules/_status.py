@@ -26,8 +26,8 @@ options:
     type: bool
     default: false
   retry:
-    description: Whether to rerun only the engine queries. They are rerun on hosts whose first result (registered as C(__status)) contains
-      errors.
+    description: Whether to retry the cluster-wide queries after a failed first attempt. The result of that attempt must be registered as
+      C(__status).
     type: bool
     default: false
   query:

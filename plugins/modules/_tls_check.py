@@ -15,7 +15,7 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Connects to each server and fails if its certificate differs from the file on disk or if the server rejects the cluster's own
+  - Connects to each server and fails if its certificate differs from the file on disk or if the server rejects a valid client
     certificate.
   - During a CA rotation, also verifies that servers trust the new CA or no longer trust the old one.
   - Makes no changes and sends no data after the handshake.
@@ -61,7 +61,8 @@ options:
     required: true
   folder:
     description:
-      - CA directory on the controller. During a rotation, it is used to issue client certificates that test which CAs the servers trust.
+      - CA directory on the controller. During a rotation, test client certificates are issued from these CAs to check which ones the
+        servers trust.
       - If empty, no test certificates are issued.
     type: path
     default: ""
@@ -70,19 +71,19 @@ options:
     type: str
     default: ""
   trusted:
-    description: PEM client certificate that servers must accept. Generated from O(folder).
+    description: PEM client certificate that servers must accept. Issued by a CA in O(folder).
     type: str
     default: ""
   distrusted:
-    description: PEM client certificate that servers must reject. Generated from O(folder).
+    description: PEM client certificate that servers must reject. Issued by a CA in O(folder).
     type: str
     default: ""
   clients_trusted:
-    description: Same as O(trusted), for servers with O(endpoints[].clients) enabled.
+    description: Equivalent of O(trusted) for servers with O(endpoints[].clients) enabled.
     type: str
     default: ""
   clients_distrusted:
-    description: Same as O(distrusted), for servers with O(endpoints[].clients) enabled.
+    description: Equivalent of O(distrusted) for servers with O(endpoints[].clients) enabled.
     type: str
     default: ""
   patience:

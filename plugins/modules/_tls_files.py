@@ -15,10 +15,10 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Maintains a CA in a directory on the controller, issues certificates that are missing, changed or
-    about to expire, and copies them to the host.
+  - Maintains a CA in a directory on the controller. Issues a new certificate and copies it to the host if the current one is missing, is
+    about to expire, or no longer matches the configuration.
   - Each certificate is stored in the same file as its private key, so an interrupted run cannot leave a mismatched pair.
-  - Only one task runs if there is nothing to issue or deploy.
+  - If all certificates are up to date, only a single task is executed.
   - With O(provider=own), the certificates come from an external CA and are only validated and deployed.
   - If C(HOLDFAST_CA_PASSPHRASE) is set in the controller's environment, it is used to encrypt the CA keys.
 options:
@@ -81,8 +81,8 @@ options:
     default: []
   forms:
     description:
-      - Formats to generate in addition to PEM, specified as a list for each client. Choose from C(der) (C(<name>.der), a PKCS#8 key) and
-        C(pkcs12) (C(<name>.p12), with its password in C(<name>.p12.password)).
+      - Lists of formats to generate in addition to PEM, keyed by client name. C(der) writes a PKCS#8 key to C(<name>.der). C(pkcs12) writes
+        C(<name>.p12) and stores its password in C(<name>.p12.password).
     type: dict
     default: {}
   days:

@@ -36,7 +36,7 @@ options:
     choices: [leaves, begin, switch, finish]
     required: true
   proven:
-    description: Whether to record the step as verified on all hosts instead of performing it.
+    description: If V(true), the module does not run the step and only records that it has been verified on all hosts.
     type: bool
     default: false
   ca_days:

@@ -34,7 +34,8 @@ options:
         required: true
       maxmemory:
         description:
-          - Memory limit for data, such as V(2gb), V(512mb) or a number of bytes. Defaults to a share of O(memory_fraction).
+          - Maximum dataset size, such as V(2gb), V(512mb) or a number of bytes. Defaults to this instance's share of the memory allocated
+            by O(memory_fraction).
         type: str
       settings:
         description: Instance-specific settings, which override O(settings).
@@ -68,7 +69,8 @@ options:
   acl:
     description:
       - Content of the ACL file. Use password hashes rather than plaintext passwords.
-      - C({since 9.0:words}) works as in O(config). Because the file is shared, it is evaluated against the oldest running version.
+      - Supports the same C({since 9.0:words}) version conditions as O(config). All instances share the ACL file, so conditions are
+        evaluated against the oldest running version.
       - The file path is taken from the C(aclfile) directive in O(config).
     type: str
     required: true

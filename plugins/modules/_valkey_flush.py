@@ -15,7 +15,7 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Invalidates a cache after its database has been restored to an earlier point in time and the cached data has become stale.
+  - Use this module to discard stale cache entries after a point-in-time recovery of the database.
   - Every slot must have a reachable primary, so that no keys are missed.
 options:
   nodes:

@@ -18,8 +18,8 @@ description:
   - An instance starts as a new node if its C(nodes.conf) is missing, and fails to start if the file is corrupt. This module rebuilds
     the file from the other members' view of the cluster. A corrupt file is renamed and kept in the same directory.
   - Valid files are not modified. An instance with no C(nodes.conf) and no data is treated as new and skipped.
-  - Fails if the identity cannot be recovered from any member, or if an instance that owns slots has also lost its data.
-  - Run this module before starting the instances. If an instance is already running, it rewrites the file from memory.
+  - Fails if no other member has a record of the node, or if an instance that owns slots has lost both its C(nodes.conf) and its data.
+  - Run this module before starting the instances. An instance that is already running regenerates C(nodes.conf) from its in-memory state.
 options:
   address:
     description: Address that the other members use to connect to this host.

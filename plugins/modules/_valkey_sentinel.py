@@ -15,7 +15,7 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Initializes a new Sentinel with the current primary, as reported by the other Sentinels. Existing state is never changed.
+  - Configures a new Sentinel to monitor the current primary, as reported by the other Sentinels. Existing state is never changed.
 options:
   name:
     description: The name that the Sentinels use to identify the monitored primary.
@@ -31,12 +31,12 @@ options:
     type: str
     required: true
   new:
-    description: Whether this is a new installation in which no server has run yet. A primary can start without data only in a new
-      installation.
+    description: Whether this is a new installation in which no server has run yet. If V(false), a primary is not allowed to start without
+      data.
     type: bool
     default: false
   directory:
-    description: Base directory that contains the data directories.
+    description: Base directory for Valkey data.
     type: path
     default: /var/lib/valkey
 extends_documentation_fragment:

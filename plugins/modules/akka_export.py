@@ -17,7 +17,8 @@ description:
   - Exports events, tags, metadata and actor snapshots from a single consistent database snapshot. The archive consists of zstd-compressed
     COPY text files and a manifest, which is written last.
   - Rows flagged as deleted are included, because they preserve an actor's sequence number.
-  - Supports both Akka.Persistence.Sql table mappings. For Akka.Persistence.PostgreSql, use the V(postgresql) mapping.
+  - Supports the V(default) and V(postgresql) table mappings of Akka.Persistence.Sql. For Akka.Persistence.PostgreSql, use the V(postgresql)
+    mapping.
 extends_documentation_fragment:
   - holdfast.persistence.events
   - holdfast.persistence.events_export
@@ -75,8 +76,8 @@ resumed_parts:
   sample: 0
 shape:
   description:
-    - Journal layout. C(lost) lists the persistence IDs whose latest snapshot is ahead of the journal. These actors recover but then
-      reuse sequence numbers.
+    - Journal layout. C(lost) lists the persistence IDs whose latest snapshot is ahead of the journal. The affected actors can still
+      recover, but will reuse sequence numbers for new events.
   type: dict
   returned: success
   sample: {mapping: postgresql, schema: akka_journal, snapshot_schema: akka_snapshots, lost: []}

@@ -16,7 +16,7 @@ author:
 description:
   - Imports events, tags, metadata and snapshots into tables created by the application. Persistence IDs and sequence numbers are
     preserved. Rows flagged as deleted are also imported, so that actors with no remaining events do not reuse sequence numbers.
-  - By default, C(ordering) is renumbered without gaps, because gaps delay a reader's first tag query by about ten seconds.
+  - By default, the C(ordering) column is renumbered consecutively, because gaps delay the first events-by-tag query by about ten seconds.
   - Existing rows are left unchanged, so the import is idempotent and can be rerun after an interruption.
   - Stop the affected actors before importing.
 extends_documentation_fragment:
@@ -57,7 +57,7 @@ options:
     default: 10000
   offsets:
     description:
-      - Tag query offsets from Azure, in ticks, keyed by reader name. The converted offsets are returned in RV(offsets).
+      - Azure tag query offsets (in ticks) to convert to C(ordering) values, keyed by reader name. The results are returned in RV(offsets).
     type: dict
     default: {}
 """
@@ -110,7 +110,7 @@ moved:
   returned: success
   sample: false
 holes:
-  description: Number of unused C(ordering) values. Gaps delay a reader's first tag query by about ten seconds.
+  description: Number of values missing from the C(ordering) sequence. Such gaps delay the first events-by-tag query by about ten seconds.
   type: int
   returned: success
   sample: 0
@@ -120,7 +120,7 @@ deleted:
   returned: success
   sample: 0
 ahead:
-  description: Persistence IDs left unchanged because they already have newer events in PostgreSQL than in Azure.
+  description: Persistence IDs that were skipped because the PostgreSQL journal is already ahead of the Azure source.
   type: list
   elements: str
   returned: success

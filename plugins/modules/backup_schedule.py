@@ -41,7 +41,8 @@ options:
       where:
         description:
           - With V(here), the job always runs on this host.
-          - With V(primary) or V(replica), the job runs only while this host is the Patroni primary or the first replica, respectively.
+          - With V(primary), the job runs only if this host is the Patroni primary. With V(replica), it runs only if this host is the first
+            healthy replica in alphabetical order. If no replica is healthy, the job runs on the primary.
         type: str
         choices: [here, primary, replica]
         default: here
@@ -67,11 +68,11 @@ options:
         type: int
         default: 7
       rate:
-        description: Maximum write rate to O(writable) in bytes per second, for example V(20M). V(0) disables the limit.
+        description: Write bandwidth limit for the O(writable) directory, in bytes per second, for example V(20M). V(0) disables the limit.
         type: str
         default: "0"
       timeout:
-        description: Number of seconds after which a run is terminated.
+        description: Maximum run time of the job, in seconds.
         type: int
         default: 86400
       wait:
@@ -92,13 +93,13 @@ options:
     default: /etc/holdfast/backup-jobs.json
   first_backup:
     description:
-      - Whether to start a C(pgbackrest) job immediately if the cluster's current state is not recoverable from a repository.
-      - The module waits up to a minute for that job to finish.
+      - Whether to start a C(pgbackrest) job immediately if the existing backups cannot restore the cluster to its current state.
+      - The module waits up to a minute for the initial backup to finish.
     type: bool
     default: false
     version_added: 0.3.0
   writable:
-    description: Directory to which O(jobs[].rate) applies. Leave empty if no rate limit is needed.
+    description: Directory whose write bandwidth is limited by O(jobs[].rate). Leave empty if no rate limit is needed.
     type: str
     default: ""
   unit_dir:

@@ -15,8 +15,8 @@ author: The holdfast.persistence authors (@holdfast)
 description:
   - Logs in to each PostgreSQL connection pool and Valkey node that an application uses, and reports any failures.
   - Runs on a cluster host using that host's certificate, and makes no changes.
-  - An unreachable endpoint is not reported as a problem if the same login succeeds on another endpoint, because the driver would also fail
-    over.
+  - An unreachable endpoint is not reported as a problem if the same login succeeds on another endpoint, because client drivers fail over to
+    a reachable endpoint.
 options:
   postgresql:
     description: PostgreSQL connection pools to check.
@@ -107,7 +107,7 @@ problems:
   returned: success
   sample: ["orders cannot log in to orderdb at 192.0.2.10:6432: password authentication failed"]
 silent:
-  description: Unreachable endpoints. These are not reported as problems if the same logins succeed elsewhere.
+  description: Unreachable endpoints. These are not reported as problems if the same user can log in through another endpoint.
   type: list
   elements: str
   returned: success

@@ -16,7 +16,7 @@ author:
 description:
   - A member joins as a learner, which does not count toward quorum, and is promoted once it has caught up.
   - A member that has lost its data is removed and added again, because it cannot safely vote under its old identity.
-  - A removal is rejected if the cluster would lose quorum or could not tolerate O(spare) additional voting member failures.
+  - The module refuses to remove a member if the cluster would lose quorum or its fault tolerance would drop below O(spare).
 options:
   name:
     description: Name of the member.

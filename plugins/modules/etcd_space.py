@@ -24,7 +24,7 @@ options:
     type: int
     default: 2048
   patience:
-    description: Maximum number of seconds to wait for each member to defragment. The member is unavailable during this time.
+    description: Defragmentation timeout per member, in seconds. A member is unavailable while it is being defragmented.
     type: float
     default: 120
 extends_documentation_fragment:

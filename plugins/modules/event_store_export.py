@@ -16,7 +16,7 @@ author:
 description:
   - Exports streams, events and tags in parallel from a single database snapshot. The archive consists of zstd-compressed COPY text files
     and a manifest, which is written last. Archived and compacted streams, tenants, binary events and metadata are included.
-  - Rerunning an interrupted export reuses the parts whose source rows have not changed. An existing archive with the same name is
+  - Rerunning an interrupted export reuses the archive files whose source rows have not changed. An existing archive with the same name is
     never overwritten.
 extends_documentation_fragment:
   - holdfast.persistence.events
@@ -46,7 +46,7 @@ options:
     elements: str
     default: []
   archived:
-    description: Whether to include archived events, exclude them, or export only archived events.
+    description: How to handle archived events. With V(only), all other events are excluded.
     type: str
     choices: [include, exclude, only]
     default: include
@@ -57,8 +57,8 @@ options:
     default: archive
   documents:
     description:
-      - Whether a full export includes the projection tables (C(mt_doc_*)) and the daemon's progress. A projection rebuild skips archived
-        streams, so this is the only way to restore every document.
+      - Whether a full export includes the projection tables (C(mt_doc_*)) and the daemon's progress. Enable this to preserve the documents
+        of archived streams, which a projection rebuild does not recreate.
     type: bool
     default: true
   carry:

@@ -17,10 +17,9 @@ description:
   - Imports streams, events and tags into tables created by the application. IDs, stream versions, timestamps, tenants and metadata
     are preserved.
   - Existing events are left unchanged, so the import is idempotent and can be rerun after an interruption.
-  - The module fails before writing anything if a file checksum does not match, if the store's stream identity, tenancy or
-    partitioning differs
-    from that of the archive, or if the earlier events of a partial stream are missing. With V(preserve), it also fails if a projection
-    daemon is active or an application is writing events.
+  - Before writing, the module verifies the file checksums and checks that the store and the archive use the same stream identity, tenancy
+    and partitioning. If the archive starts partway through a stream, the store must already contain that stream's earlier events. With
+    V(preserve), the import fails if a projection daemon is active or an application is writing events.
 extends_documentation_fragment:
   - holdfast.persistence.events
 options:
@@ -30,19 +29,23 @@ options:
     default: events
   mode:
     description:
-      - V(preserve) keeps sequence numbers, and sets the sequence and C(HighWaterMark) so that daemons neither skip nor replay events.
-      - V(append) assigns new sequence numbers in the same order. Applications and daemons can keep using the store.
+      - V(preserve) keeps the original sequence numbers. It also updates the event sequence and C(HighWaterMark) so that projection daemons
+        neither skip nor replay events.
+      - V(append) assigns new sequence numbers while preserving event order. Applications and projection daemons can keep running during the
+        import.
     type: str
     choices: [preserve, append]
     default: preserve
   on_conflict:
-    description: Whether to fail on conflicting streams and C(carry) tables (V(refuse)) or to skip and report them (V(skip)).
+    description: How to handle conflicts in streams or in tables exported with the C(carry) option. V(refuse) fails the import. V(skip)
+      skips and reports the affected streams and tables.
     type: str
     choices: [refuse, skip]
     default: refuse
   rebuild_keys:
     description: >-
-      Whether to drop an empty store's key constraints and rebuild them after loading, in a single transaction. Requires table ownership.
+      Whether to drop key constraints before loading and recreate them afterward, all in one transaction. Applies only to an empty store.
+      Requires table ownership.
     type: bool
     default: false
   documents:
@@ -61,11 +64,11 @@ options:
     type: str
     default: ''
   batch:
-    description: Number of events per transaction in a non-empty store. Other writers are blocked during each transaction.
+    description: Number of events per transaction when importing into a non-empty store. Other writers are blocked during each transaction.
     type: int
     default: 10000
   parallel:
-    description: Number of parts to load concurrently into an empty store.
+    description: Number of archive files to load in parallel when importing into an empty store.
     type: int
     default: 2
 """
@@ -100,19 +103,20 @@ streams:
   returned: success
   sample: 21
 conflicts:
-  description: Streams and C(carry) tables that were skipped, and the reason for skipping each one.
+  description: Streams and tables that were skipped, and the reason for skipping each one.
   type: list
   elements: str
   returned: success
   sample: []
 completed:
-  description: Tables, sequences and high-water marks in a non-empty store that were behind the archive, for example after an interruption.
+  description: Tables, sequences and high-water marks that had to be brought up to date in a non-empty store, for example after an
+    interrupted import.
   type: list
   elements: str
   returned: success
   sample: [mt_event_tag_sku, HighWaterMark]
 rebuild:
-  description: Projections that must be rebuilt because their current position is ahead of some of the imported events.
+  description: Projections that must be rebuilt because they have already advanced past some of the imported events.
   type: list
   elements: str
   returned: success
@@ -123,7 +127,7 @@ documents:
   returned: success
   sample: carried
 sequences:
-  description: Minimum value of each sequence after an import with V(preserve), by tenant.
+  description: Lower bound for each event sequence after an import with O(mode=preserve), keyed by tenant.
   type: dict
   returned: success
   sample: {'': 86}

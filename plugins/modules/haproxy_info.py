@@ -14,7 +14,7 @@ version_added: 0.2.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
-  - Reads C(show stat) from HAProxy's administration socket.
+  - Reads C(show stat) from HAProxy's admin socket.
 options:
   socket:
     description: Path to HAProxy's admin socket.

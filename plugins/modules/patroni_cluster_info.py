@@ -41,7 +41,8 @@ options:
   wait:
     description:
       - Maximum number of seconds to wait for the expected state.
-      - If O(monitor_password) is set, the timeout restarts whenever an expected member's base backup makes progress.
+      - If O(monitor_password) is set, the timeout is extended as long as the base backup of a member in O(expect.members) is making
+        progress.
     type: float
     default: 0
   wake:

@@ -21,7 +21,7 @@ options:
   config:
     description:
       - Desired configuration, in the format described in the Patroni documentation. A null value removes the key.
-      - Durations are in seconds unless Patroni documents otherwise. Patroni requires C(ttl) >= 20, C(loop_wait) >= 1,
+      - Durations are in seconds unless the Patroni documentation specifies another unit. Patroni requires C(ttl) >= 20, C(loop_wait) >= 1,
         C(retry_timeout) >= 3, and C(loop_wait) + 2 * C(retry_timeout) <= C(ttl).
     type: dict
     required: true
@@ -30,9 +30,9 @@ options:
       - Whether to remove all keys that are not in O(config).
       - C(pause) and C(standby_cluster) are removed only if explicitly set to null, because removing them enables failover or promotes the
         cluster.
-      - Logical slots are also removed only if explicitly set to null. C(wal_level) remains V(logical) as long as any logical slot exists.
-      - During a logical replication upgrade with C(upgrade_postgresql.yml), the upgrade's C(ignore_slots) entry and C(wal_level) are
-        preserved.
+      - To remove a logical slot, explicitly set it to null. C(wal_level) remains V(logical) as long as any logical slot exists.
+      - While C(upgrade_postgresql.yml) is upgrading the cluster using logical replication, the module preserves the C(ignore_slots) entry
+        and C(wal_level) setting that the upgrade requires.
     type: bool
     default: false
   login_unix_socket:

@@ -35,7 +35,7 @@ options:
   tags:
     description:
       - Complete set of member tags, such as C(nofailover), for V(state=tagged).
-      - Set permanent tags in C(patroni_tags), because the role overwrites the configuration file.
+      - The C(patroni) role overwrites these tags on its next run. To make them permanent, set them in C(patroni_tags).
     type: dict
     default: {}
   wait:
@@ -49,7 +49,7 @@ attributes:
     description: Validates the request and reports whether a change would be made.
     support: full
   diff_mode:
-    description: Shows the state before and after.
+    description: Shows the state before and after the change.
     support: full
 seealso:
   - module: holdfast.persistence.patroni_cluster_info

@@ -124,7 +124,7 @@ leader:
   returned: success
   sample: node2
 unfit:
-  description: The reason each ineligible member cannot be promoted, keyed by member name.
+  description: Reasons why members are ineligible for promotion, keyed by member name.
   type: dict
   returned: success
   sample: {node3: "is 73400320 bytes behind (maximum 1048576)"}
@@ -135,7 +135,7 @@ checkpoints:
   returned: success
   sample: [0.21, 0.02]
 locks:
-  description: Advisory locks that are held across transactions. Returned with O(prepare).
+  description: Advisory locks that are held across transactions. Returned when O(prepare=true).
   type: dict
   returned: success
   sample: {orderdb: [[822875848]]}
@@ -145,7 +145,7 @@ seconds:
   returned: success
   sample: 1.3
 pause_took:
-  description: Time in seconds that each load balancer took to drain its transactions.
+  description: Time spent waiting for open transactions to finish on each load balancer, in seconds.
   type: dict
   returned: success
   sample: {node1: 0.01, node2: 0.02}

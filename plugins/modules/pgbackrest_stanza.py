@@ -16,7 +16,7 @@ author:
 description:
   - Creates the stanza if it is missing from a repository, and upgrades it if it refers to an older PostgreSQL major version.
   - Fails if a repository contains backups of another cluster with the same name, unless O(new_cluster) is set.
-  - Runs pgBackRest as the C(postgres) user. The host must be configured to take backups in C(/etc/pgbackrest.conf).
+  - Runs pgBackRest as the C(postgres) user. Requires a backup configuration in C(/etc/pgbackrest.conf) on the host.
 options:
   stanza:
     description: Name of the stanza.
@@ -32,7 +32,7 @@ options:
     type: str
     required: true
   new_cluster:
-    description: Whether this cluster replaces an earlier cluster with the same name in the stanza. The earlier cluster's backups are kept.
+    description: Whether to reuse a stanza that belongs to a previous cluster with the same name. Existing backups are kept.
     type: bool
     default: false
   primary_only:
@@ -145,7 +145,7 @@ def create(module: AnsibleModule, stanza: Stanza) -> list[str]:
         module.fail_json(msg=f"The stanza could not be created: {text}")
     if not (stanza.is_older(module.params["postgresql_version"]) or module.params["new_cluster"]):
         module.fail_json(
-            msg=f"The repository contains backups of another cluster named {module.params['stanza']}. It was not modified. "
+            msg=f"The repository contains backups of another cluster named {module.params['stanza']}. The repository was not modified. "
             "Restore the backups with restore_postgresql.yml, choose another cluster_name or repository path, or keep this cluster with "
             f"site.yml -e confirm_new_cluster={module.params['stanza']}. pgBackRest reported: {text}"
         )

@@ -14,8 +14,8 @@ version_added: 0.2.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
-  - Reads C(SHOW POOLS), C(SHOW DATABASES) and C(SHOW SERVERS) from the administration console on PgBouncer's Unix socket.
-  - The module must run as root or as the PgBouncer system user. It always connects as the PgBouncer user. No password or
+  - Reads C(SHOW POOLS), C(SHOW DATABASES) and C(SHOW SERVERS) from the PgBouncer admin console over a Unix socket.
+  - The module must run as root or as the PgBouncer system user. When run as root, it switches to that user to connect. No password or
     PostgreSQL client library is required.
 options:
   socket:

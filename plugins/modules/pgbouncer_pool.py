@@ -14,14 +14,14 @@ version_added: 0.2.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
-  - When pausing, PgBouncer waits for open transactions to finish, closes the server connections, and queues new queries. A
-    transient systemd unit,
-    C(holdfast-pgbouncer-hold.service), resumes the pools after at most O(hold) seconds, even if the unit is killed or the controller goes
-    down.
-  - With O(follow), the unit updates the local HAProxy as soon as another Patroni member becomes primary, and resumes the pools once HAProxy
-    routes only to that member. A switchover therefore does not depend on the controller while the pools are paused.
-  - V(armed) starts the unit without pausing the pools. The unit waits up to O(arm) seconds for another process to pause the pools, and then
-    takes care of resuming them. Use this with M(holdfast.persistence.patroni_switchover), which pauses all load balancers simultaneously.
+  - When pausing, PgBouncer waits for open transactions to finish, closes the server connections, and queues new queries. The pause is
+    managed by a transient systemd unit, C(holdfast-pgbouncer-hold.service). The pools resume within O(hold) seconds, even if the unit is
+    killed or the Ansible controller goes down.
+  - If O(follow) is set, the systemd unit updates the local HAProxy as soon as another Patroni member becomes primary, and resumes the pools
+    once HAProxy routes only to that member. Neither step requires the Ansible controller.
+  - V(armed) starts the systemd unit without pausing the pools. The unit waits up to O(arm) seconds for another process to pause the pools,
+    and is then responsible for resuming them. Use this with M(holdfast.persistence.patroni_switchover), which pauses all load balancers
+    simultaneously.
   - Clients that use session pooling are disconnected once all other transactions have finished. If they reconnect, they are queued.
   - If the pools do not drain within O(pause_timeout), the module cancels the pause and fails, listing the busy pools. It also fails if
     the pools are already paused.
@@ -32,7 +32,7 @@ options:
     description:
       - V(paused) and V(resumed) apply to all pools on the host.
       - V(reconnected) closes each server connection as it is released, without causing client errors. New connections use the current
-        HAProxy route, settings and query plans. Session pools are skipped. A change is always reported if any connections exist.
+        HAProxy route, settings and query plans. Session pools are skipped. The task reports a change whenever there are open connections.
     type: str
     choices: [paused, armed, resumed, reconnected]
     required: true
@@ -54,7 +54,7 @@ options:
     default: 15
   patience:
     description: >-
-      With V(state=resumed), the number of seconds to wait for the pools to resume automatically before they are forcibly resumed.
+      With V(state=resumed), the number of seconds to wait for the pools to resume automatically before forcing them to resume.
     type: float
     default: 0
   keep_manual_pause:
@@ -67,7 +67,7 @@ options:
       - With V(state=resumed), refresh the server parameters cached by paused pools, such as the server version.
       - With V(state=reconnected), refresh the cached parameters for all pools in all databases. Clients that use session
         pooling are disconnected.
-      - Without a refresh, new clients receive the stale parameters that were cached when the pool first connected to the server.
+      - PgBouncer caches server parameters when a pool first connects, and reports those values to new clients until the cache is refreshed.
     type: bool
     default: false
     version_added: 0.2.0
@@ -145,7 +145,7 @@ EXAMPLES = r"""
     database: orderdb
   become: true
 
-- name: Ensure that the pools are resumed
+- name: Resume the pools
   holdfast.persistence.pgbouncer_pool:
     state: resumed
   become: true
@@ -161,7 +161,8 @@ renewed:
   returned: success
   sample: [orderdb, orderdb_ro]
 pending:
-  description: Databases that still had old connections after O(wait) seconds. These connections close when their transactions finish.
+  description: >-
+    Databases with server connections that were not recycled within O(wait) seconds. These connections close when their transactions finish.
   type: list
   elements: str
   returned: success
@@ -198,7 +199,9 @@ pause:
       description: Total duration of the pause in seconds.
       type: float
     reason:
-      description: Reason for resuming. One of V(new primary), V(asked to), V(the time was over) or V(nobody paused).
+      description: >-
+        Reason for resuming. One of V(new primary), V(asked to) (resume requested), V(the time was over) (timeout) or V(nobody paused) (no
+        pause requested).
       type: str
     run:
       description: Unique ID of the pause.

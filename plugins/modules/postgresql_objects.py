@@ -15,9 +15,12 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - Creates and updates any number of roles and databases in a single task. Roles and databases are never dropped.
-  - Removes undeclared privileges, attributes and settings only from roles and databases marked C(exclusive); see O(confirm_revoke).
-  - Revokes C(CONNECT) and C(TEMPORARY) from C(PUBLIC) on the declared databases. Users that had these privileges keep them.
-  - Creates the listed extensions and their dependencies, and updates the listed extensions to the packaged version.
+  - Undeclared privileges, attributes and settings are removed only if C(exclusive) is set on the role or database. See also
+    O(confirm_revoke).
+  - Revokes C(CONNECT) and C(TEMPORARY) from C(PUBLIC) on the declared databases. Existing users receive explicit grants so that they do not
+    lose access.
+  - Creates the listed extensions along with their dependencies. If a listed extension already exists, it is updated to the version provided
+    by the installed package.
   - Passwords are sent as SCRAM verifiers, so they never appear in the server log.
   - On a replica, the module makes no changes and returns only RV(server).
   - Run this module on the database host as a system user that can log in as a superuser.
@@ -44,7 +47,7 @@ options:
     default: []
   keep_settings:
     description:
-      - Settings to keep on exclusive roles and databases, each given as a list containing the database, the role and the parameter name.
+      - Role and database settings to preserve when C(exclusive) is set. Each entry has the form C([database, role, parameter]).
         The database or role can be empty.
       - Use M(holdfast.persistence.postgresql_session_defaults) to set the parameter values.
     type: list
@@ -52,19 +55,19 @@ options:
     default: []
   confirm_revoke:
     description:
-      - Whether to revoke undeclared privileges the first time that a role, database or schema is reconciled. If V(false), these revocations
+      - Whether to revoke undeclared privileges the first time the module manages a role, database or schema. If V(false), these revocations
         are only reported in RV(unconfirmed).
-      - Declare all exclusive roles and databases in one task, because the server stores a single list of the objects that
-        have been reconciled.
+      - The module keeps one list of managed objects per server, so all roles and databases that use C(exclusive) must be declared in the
+        same task.
     type: bool
     default: false
   spared_roles:
-    description: Undeclared roles that are exempt from revocation. They keep their privileges and databases.
+    description: Roles whose privileges and database ownership are preserved even though the roles are not declared.
     type: list
     elements: str
     default: []
   require_primary:
-    description: Whether to fail on a replica if roles or databases do not match the desired state.
+    description: Whether to fail if roles or databases need to be changed but the server is a replica.
     type: bool
     default: false
   sql_files:

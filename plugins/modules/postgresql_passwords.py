@@ -14,11 +14,11 @@ version_added: 0.2.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
-  - Updates role passwords that differ from the specified values. Only SCRAM verifiers are sent, so passwords never appear in the
+  - Sets the password of each role unless it already matches. Only SCRAM verifiers are sent, so passwords never appear in the
     server log.
   - PgBouncer authenticates to PostgreSQL with credentials cached from client logins. After a password change, a pool cannot open server
     connections until a client logs in with the new password, so the module immediately logs in to each affected pool.
-  - PgBouncer reloads its authentication file at the same time. The file must already contain the new passwords.
+  - Update PgBouncer's authentication file with the new passwords first. The module reloads PgBouncer but does not edit the file.
   - Run this module on the primary host as a system user that can log in as a superuser.
 options:
   users:
@@ -32,7 +32,7 @@ options:
         type: str
         required: true
       password:
-        description: Password or SCRAM verifier. A verifier avoids disclosing the plaintext password.
+        description: Plaintext password or precomputed SCRAM verifier.
         type: str
         required: true
   login_unix_socket:

@@ -82,7 +82,7 @@ options:
     choices: [disable, prefer, require, verify-ca, verify-full]
     default: verify-full
   ca_cert:
-    description: Path to the CA certificate used to verify PostgreSQL and Patroni.
+    description: Path to the CA certificate used to verify the PostgreSQL and Patroni server certificates.
     type: path
   client_cert:
     description: Path to a file containing the client certificate and key for PostgreSQL and Patroni.

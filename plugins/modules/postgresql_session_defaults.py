@@ -18,7 +18,7 @@ description:
     this is the only reliable way to set parameters such as C(search_path) or C(statement_timeout).
   - Unlisted parameters are left unchanged, and a value of V(null) resets a parameter. All changes are applied in one transaction.
   - New defaults apply only to new connections. After a change, the server connections in O(pools) are recycled as they are released,
-    without client errors. Session-mode clients keep the old settings until they reconnect.
+    without causing client errors. Session-mode clients keep the old settings until they reconnect.
   - Run this module on the primary host as a system user that can log in as a superuser.
 options:
   databases:

@@ -36,21 +36,21 @@ options:
     type: str
     required: true
   set:
-    description: Backup set ID, used to group backups that are taken together across engines.
+    description: Backup set ID, used to group PostgreSQL and Valkey backups that are taken together.
     type: str
     default: ""
   kind:
     description:
       - V(rdb) creates one RDB file per shard and captures the cluster as of the start of the backup.
-      - V(aof) creates one append-only directory per shard, containing an RDB file and the writes received during its transfer. It captures
-        the cluster as of the end of the backup. Writes are paused for only one round trip, because no snapshot starts during the pause.
+      - V(aof) creates one AOF directory per shard, containing an RDB snapshot and the writes received while the snapshot was being
+        transferred. This format captures the cluster as of the end of the backup and pauses writes for only one network round trip.
     type: str
     choices: [rdb, aof]
     default: rdb
   source:
     description:
       - V(auto) backs up each shard from an up-to-date replica, and falls back to the primary if there is none.
-      - V(primary) and V(replica) restrict the backup to servers with the corresponding role.
+      - V(primary) uses only primaries, and V(replica) uses only replicas.
     type: str
     choices: [auto, primary, replica]
     default: auto
@@ -63,7 +63,7 @@ options:
     type: float
     default: 60
   samples:
-    description: Number of keys per shard whose digests are stored in the manifest for verification during restore drills.
+    description: Number of keys to sample per shard. Their digests are stored in the manifest and verified during restore drills.
     type: int
     default: 8
   rate_limit:
@@ -207,7 +207,7 @@ def desired_from(params: dict[str, Any]) -> DesiredState:
     """Build the desired state from the module parameters. Raises Refusal if an address or limit is invalid."""
     if params["max_pause"] < 1 or params["samples"] < 0 or params["rate_limit"] < 0:
         raise Refusal(
-            f"Option out of range: max_pause {params['max_pause']}, samples {params['samples']}, rate_limit {params['rate_limit']}",
+            f"An option is out of range: max_pause={params['max_pause']}, samples={params['samples']}, rate_limit={params['rate_limit']}",
             "max_pause must be at least 1, and samples and rate_limit must not be negative.",
         )
     return DesiredState(

@@ -20,7 +20,7 @@ description:
   - If the module is interrupted, the next run completes the remaining work.
   - A replica is never placed on the same host as its primary, and is placed in a different zone if possible.
   - If the loss of a single host would leave the cluster without a majority of its primaries, the module redistributes the primaries using
-    planned failovers. The same applies to zones where possible.
+    planned failovers. Where possible, it also protects against the loss of a zone.
   - Migrates the minimum number of slots needed to satisfy the declared weights.
 options:
   nodes:

@@ -31,7 +31,7 @@ options:
     description:
       - V(planned) requires both servers to be available and preserves all acknowledged writes.
       - V(force) does not require the primary to be reachable. Writes that the replica has not received are lost.
-      - V(takeover) also skips the election. Use it if the cluster has lost a majority of its primaries.
+      - V(takeover) works like V(force) but skips the election. Use it if the cluster has lost a majority of its primaries.
     type: str
     choices: [planned, force, takeover]
     default: planned
@@ -46,7 +46,7 @@ options:
     type: int
     default: 1048576
   wait_timeout:
-    description: Maximum number of seconds to wait for the lag to drop to O(max_lag). The same timeout applies separately to the promotion.
+    description: Maximum number of seconds to wait for the lag to drop to O(max_lag). Also used as the timeout for the promotion.
     type: float
     default: 60
 extends_documentation_fragment:
@@ -97,7 +97,7 @@ primary:
   returned: success
   sample: 198.18.0.11:7001
 reason:
-  description: Reason that the failover was skipped.
+  description: Reason for skipping the failover.
   type: str
   returned: success
   sample: 198.18.0.12:7002 is already a primary
@@ -191,7 +191,7 @@ class Run:
                 raise Refusal(
                     f"The replica is still {decision.lag} bytes behind after {self.params['wait_timeout']:.0f} s"
                     f" (max_lag {self.params['max_lag']})",
-                    "Nothing was changed. Wait for the write burst to end, or increase max_lag or wait_timeout.",
+                    "Nothing was changed. Retry when the write load is lower, or increase max_lag or wait_timeout.",
                 )
             time.sleep(POLL)
             decision = self.decide(*self.inspect())

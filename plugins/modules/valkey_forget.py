@@ -16,7 +16,7 @@ author:
 description:
   - Runs C(CLUSTER FORGET) on all remaining members at the same time. A forgotten node ID is banned for only one minute, after which any
     member that still lists the node could reintroduce it through gossip.
-  - Fails if a lost instance is still a reachable cluster member, has not been marked as failed, or still owns slots.
+  - Fails if a node listed in O(gone) is still a reachable cluster member, has not been marked as failed, or still owns slots.
 options:
   nodes:
     description: The remaining nodes. All of them must be reachable.
@@ -57,13 +57,14 @@ options:
         choices: [present, absent]
         default: present
   gone:
-    description: The lost instances, identified by their former address and port.
+    description: The failed nodes to remove, identified by their former address and port.
     type: list
     elements: dict
     required: true
     suboptions: *node
   wait_timeout:
-    description: Maximum number of seconds to wait for the lost instances to be marked as failed, and then to be removed.
+    description: >-
+      Maximum number of seconds to wait for the nodes in O(gone) to be marked as failed. Also used as the timeout for their removal.
     type: float
     default: 60
 extends_documentation_fragment:
@@ -73,14 +74,14 @@ attributes:
     description: Reports which nodes would be removed.
     support: full
   diff_mode:
-    description: Shows the members before and after.
+    description: Shows the cluster members before and after the change.
     support: full
 seealso:
   - module: holdfast.persistence.valkey_cluster
 """
 
 EXAMPLES = r"""
-- name: Remove the nodes that ran on a failed host
+- name: Remove a failed host's nodes
   holdfast.persistence.valkey_forget:
     nodes:
       - {address: 198.18.0.11, port: 7001}

@@ -15,7 +15,7 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - If all servers restart with new IP addresses at the same time, the cluster cannot recover, because the cluster bus keeps using the old
-    addresses. This module runs C(CLUSTER MEET) on one server for each new address. Node IDs, slots and data are preserved.
+    addresses. This module connects to one server and runs C(CLUSTER MEET) with each new address. Node IDs, slots and data are preserved.
   - Only existing members are reconnected, and separate clusters are never merged. To add a non-member, such as a server that has lost
     its disk, use M(holdfast.persistence.valkey_cluster).
   - Each server must be started with C(cluster-announce-ip) set to its new address. Otherwise, the server that runs C(CLUSTER MEET)
@@ -70,7 +70,7 @@ attributes:
     description: Reports which servers would be reconnected.
     support: full
   diff_mode:
-    description: Shows the broken links between servers that the module repairs.
+    description: Shows which cluster bus links are repaired.
     support: full
 seealso:
   - module: holdfast.persistence.valkey_cluster

@@ -121,7 +121,7 @@ EXAMPLES = r"""
     client_cert: /etc/holdfast/tls/valkey.pem
   run_once: true
 
-- name: Gather findings without failing
+- name: Report findings without failing the task
   holdfast.persistence.valkey_replication_check:
     nodes:
       - {address: 198.18.0.11, port: 7001, host: node1, zone: a}
@@ -146,7 +146,7 @@ findings:
     - rule: replicas_missing
       severity: warning
       where: node1:7001
-      found: 1 replicas
+      found: 1 replica
       allowed: at least 2
       remedy: "Recover the missing nodes. If all nodes are running, run site.yml (or valkey_cluster) to reconcile the cluster."
   contains:

@@ -16,8 +16,9 @@ author:
 description:
   - Restores a backup created by M(holdfast.persistence.valkey_backup) into a running cluster. The number of shards can differ from that of
     the backup, because each key is sent to the current owner of its slot.
-  - The files are loaded into temporary servers on this host that listen only on a private Unix socket. These servers transfer the keys with
-    their remaining TTLs. Functions are also restored. Users and settings are not, because they come from the inventory.
+  - The module loads the backup files into temporary local servers, each listening only on a private Unix socket, and copies the keys from
+    there to the cluster. TTLs and functions are restored along with the keys. Users and settings are managed through the inventory and are
+    not restored.
   - After the restore, the module verifies the key count. It also checks the values and expiration times of a random sample of keys.
   - The restore can safely be interrupted at any point. Progress is saved alongside the backups, so the next run can resume or roll back.
   - Before changing anything, the module checks SHA-256 checksums, version compatibility, available memory and slot coverage.
@@ -30,8 +31,8 @@ options:
   backup_dir:
     description:
       - Backup directory on this host.
-      - If this is not the directory used by the host's backup jobs, the module and its temporary servers do not drop privileges,
-        even when the task runs as root.
+      - The module drops root privileges only when restoring from the directory used by the host's backup jobs. For any other directory, the
+        module and its temporary servers run as the task's user.
     type: path
     required: true
   cluster:
@@ -45,7 +46,7 @@ options:
   action:
     description:
       - V(restore) starts or resumes a restore.
-      - V(back) rolls back the last restore. It flushes the cluster and restores any previous data from the pre-restore backup.
+      - V(back) rolls back the last restore. It flushes the cluster and loads the pre-restore backup, if one was taken.
     type: str
     choices: [restore, back]
     default: restore
@@ -130,7 +131,7 @@ keys_total:
   returned: success
   sample: 600
 remaining:
-  description: Number of keys left to restore. Remains at least V(1) until the restore is complete and verified.
+  description: Number of keys left to restore. Does not reach V(0) until the restore is complete and verified.
   type: int
   returned: success
   sample: 0
@@ -195,7 +196,7 @@ def desired_from(params: dict[str, Any], label: str) -> DesiredState:
     """Build the desired state from the module parameters. Raises Refusal if an address or limit is invalid."""
     if params["compare"] < 0 or params["parallel"] < 1:
         raise Refusal(
-            f"Option out of range: compare {params['compare']}, parallel {params['parallel']}",
+            f"An option is out of range: compare={params['compare']}, parallel={params['parallel']}",
             "compare must not be negative, and parallel must be at least 1.",
         )
     return DesiredState(

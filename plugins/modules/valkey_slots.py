@@ -15,10 +15,10 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - Migrates slots and their keys between the primaries of a running cluster, moving as few slots as possible.
-  - Does not change membership, roles or replicas. Use M(holdfast.persistence.valkey_cluster) for that, but note that it
-    reverts the slot distribution to match its declared topology.
-  - First completes migrations left unfinished by an interrupted run or another tool. Unowned slots are assigned to the node that has their
-    keys. Unowned slots without keys are distributed across the primaries.
+  - Does not change membership, roles or replicas. Use M(holdfast.persistence.valkey_cluster) to manage those. That module redistributes
+    slots to match the declared topology, which can undo changes made here.
+  - Before moving slots, the module completes any migrations left unfinished by an interrupted run or another tool. It also assigns each
+    unowned slot to the node that holds the slot's keys, and distributes empty unowned slots across the primaries.
   - If the module is interrupted, the next run completes the remaining work.
   - Nodes can be specified by node ID, by C(address:port), or by a name defined in O(names).
 options:
@@ -42,7 +42,7 @@ options:
     type: dict
   drain:
     description:
-      - Primaries to drain of all slots. They remain in the cluster. With Valkey's default of
+      - Primaries to drain. Their slots are migrated to other primaries, but the nodes remain in the cluster. With Valkey's default of
         C(cluster-allow-replica-migration yes), a drained primary automatically becomes a replica of another primary.
       - Unless O(weights) is set, the other primaries keep their slots. Replicas in this list are ignored.
     type: list
@@ -93,7 +93,7 @@ EXAMPLES = r"""
       198.18.0.13:7001: 2
   check_mode: true
 
-- name: Drain a node in 30-second increments
+- name: Drain a node, migrating slots for up to 30 seconds at a time
   holdfast.persistence.valkey_slots:
     host: 198.18.0.11
     port: 7001

@@ -24,7 +24,7 @@ options:
     elements: str
     required: true
   sentinel_port:
-    description: The port of the Sentinel that runs on each server's host. Each Sentinel must accept the same user as the servers.
+    description: Sentinel port on each host. The Sentinels must accept the same credentials as the Valkey servers.
     type: int
     default: 26379
   balancers:
@@ -36,7 +36,7 @@ options:
     description: Switch over only if this server, given as C(address:port), is the primary.
     type: str
   max_lag:
-    description: Maximum replication lag, in bytes, allowed before writes are paused.
+    description: Maximum replication lag in bytes at which the switchover can start.
     type: int
     default: 1048576
   wait_timeout:

@@ -56,13 +56,13 @@ def content(value: Any, release: str) -> str:
     if value == "pgdg":
         value = {"url": PGDG_URL, "suite": f"{release}-pgdg", "key": PGDG_KEY}
     if not isinstance(value, Mapping):
-        raise Refusal("host_package_source is not a known source", f"Use {ALLOWED}.")
+        raise Refusal("host_package_source has an unsupported value", f"Use {ALLOWED}.")
     if unknown := sorted(map(str, value.keys() - {"url", "key", "suite", "components"})):
         raise Refusal(f"host_package_source has unknown keys: {', '.join(unknown)}", "Remove them.")
     url, key, suite = str(value.get("url")), str(value.get("key")).strip(), value.get("suite", release)
     if not re.fullmatch(r"https?://[^\s/@]+(/\S*)?|file:/\S+", url):
         raise Refusal(
-            "host_package_source does not specify a valid url",
+            "host_package_source does not specify a valid URL",
             "Use an http, https or file URL, and keep any credentials in /etc/apt/auth.conf.d.",
         )
     if not _KEY.fullmatch(key):
@@ -73,7 +73,7 @@ def content(value: Any, release: str) -> str:
     components = value.get("components", [] if str(suite).endswith("/") else ["main"])
     if not isinstance(components, list) or not all(re.fullmatch(r"\S+", str(one)) for one in (suite, *components)):
         raise Refusal(
-            "host_package_source has an invalid suite or components value",
+            "host_package_source has an invalid value for suite or components",
             "Set suite to a single word and components to a list of words.",
         )
     signed_by = "".join(f"\n{line.strip() or '.'}" for line in key.splitlines())

@@ -48,15 +48,22 @@ AUTOBASE = {
 }
 HEAD = """# Failover downtime
 
-Downtime is the longest interval without an acknowledged write during an [injected fault](../faults.md). All times are in seconds.
-Hosts, clients and probes share two cores, which inflates the results. To add results, run `make bench BENCH=failover` or `make faults`.
+Downtime is the longest interval without an acknowledged write during an [injected fault](../faults.md).
+All times are in seconds and include some CPU contention, because the hosts, clients and probes share two cores.
+
+To add measurements to this page, run `make bench BENCH=failover` or `make faults`.
 
 In the fault names, `stopped` means frozen with `SIGSTOP`, and `gone` means killed without a restart. A `cut off` host is fully isolated,
 while a `half cut` host remains reachable by clients. `deaf` and `mute` hosts drop incoming and outgoing peer traffic, respectively.
 """
-WAYS = """PostgreSQL downtime is measured on the slower route: PgBouncer on the virtual IP, or HAProxy with a multi-host connection string.
-Valkey downtime is measured on the worst-affected shard, without `WAIT`. Pool errors are summed over all PgBouncer clients.
-SQLSTATE 25006 means that a write reached a read-only server. Recovery is the time from the end of the fault until the cluster is healthy.
+WAYS = """The columns are defined as follows:
+
+- PostgreSQL downtime is measured through both PgBouncer (on the virtual IP) and HAProxy (with a multi-host connection string).
+  The table shows the longer of the two.
+- Valkey downtime is measured on the worst-affected shard, without `WAIT`.
+- Pool errors are the errors received by all PgBouncer clients combined.
+- SQLSTATE 25006 counts the writes that reached a read-only server.
+- Recovery is the time from the end of the fault until the cluster is healthy.
 """
 BESIDE = """## Comparison with autobase
 
@@ -74,20 +81,22 @@ The client uses valkey-py with a 2 s timeout and refreshes the topology after ea
 |---|---|---|---|
 """
 PARTS = """
-- Electing a replica takes 8 to 9 s with a node timeout of 5 s. [Client libraries](valkey.md#downtime-by-client-library)
+- Electing a new primary takes 8 to 9 s with a node timeout of 5 s. [Client libraries](valkey.md#downtime-by-client-library)
   can add further delay.
 - The lab has one replica per shard, so `WAIT 1` cannot succeed after a failover until the old primary rejoins.
-  With `valkey_replicas: 2`, confirmed writes [resume after 9 s](valkey.md#downtime-by-replica-count).
-- Without `WAIT`, the longest outages for `deaf`, `mute` and `half cut` were caused by the client repeatedly querying the isolated node.
+  With `valkey_replicas: 2`, writes that use `WAIT 1` [resume after 9 s](valkey.md#downtime-by-replica-count).
+- Without `WAIT`, the longest `deaf`, `mute` and `half cut` outages occurred because the client kept querying the isolated node.
   On 2026-12-27, the test was changed to recreate the client after `CLUSTERDOWN`. Downtime was then at most 4.1 s in 18 trials.
 - A later `power loss` run on 2026-12-31 was slower than shown here: 22 to 25 s for Valkey and 30 s for PostgreSQL,
-  including the time to boot four hosts. Primaries do not wait for an election in this case.
-- The `Valkey primary killed` results predate the [startup delay](../spread.md#restart-after-a-crash).
-  Writes with `WAIT` paused for 15 s with the delay, compared with 6 to 7 s without it.
+  including the time to boot four hosts. After a power loss, Valkey primaries start without waiting for an election.
+- The `Valkey primary killed` results predate the [startup delay](../spread.md#restart-after-a-crash) for crashed primaries.
+  With this delay, writes that use `WAIT` paused for 15 s, compared with 6 to 7 s without it.
 """
 AWAY = 5.0
 LOSSES = """
-Clients saw errors during autobase's switchovers. With Patroni's default asynchronous replication, 1,507 acknowledged rows were lost
+Clients saw errors during autobase's switchovers.
+
+The replication mode affects data loss. With Patroni's default asynchronous replication, 1,507 acknowledged rows were lost
 when the primary was isolated from its peers but still reachable by clients. No rows were lost with quorum commit.
 """
 CHANCE = """## Random schedules

@@ -12,12 +12,12 @@
   register: __find_asked
   run_once: true
 
-- name: Require a reachable host
+- name: Check that at least one host is reachable
   ansible.builtin.assert:
     that: __find_asked.results | map(attribute='errors') | select('equalto', []) | length > 0
     fail_msg: >-
-      Cannot reach any of the hosts {{ __find_among | join(', ') }} ({{ __find_asked.results | map(attribute='errors') | flatten | unique | join('; ') }}).
-      Start one of these hosts, then rerun the playbook.
+      Cannot reach any of the following hosts: {{ __find_among | join(', ') }}
+      ({{ __find_asked.results | map(attribute='errors') | flatten | unique | join('; ') }}). Start at least one of them, then rerun the playbook.
     quiet: true
   run_once: true
 

@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 # A delegated task evaluates ansible_host with its own inventory_hostname, so a template would select the wrong host (ansible-core 2.19).
-- name: Resolve the addresses of the hosts to delegate to
+- name: Resolve host addresses for delegated tasks
   ansible.builtin.set_fact:
     ansible_host: "{{ hostvars[item].ansible_host }}"
   delegate_to: "{{ item }}"

@@ -6,7 +6,7 @@
       - name: patroni.service
         enabled: true
 
-- name: Wait for the member to become a leader or replica
+- name: Wait for the member to start as the leader or a replica
   holdfast.persistence.patroni_cluster_info:
     wait: "{{ cluster_plan.patroni.start_timeout }}"
     monitor_password: "{{ lookup('holdfast.persistence._reveal', cluster_plan.postgresql_rewind_password) }}"

@@ -9,7 +9,7 @@
         group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
       register: __reboot_cluster
 
-    - name: Require a replica
+    - name: Check that the host is still a replica
       ansible.builtin.assert:
         that: __reboot_cluster.leader != inventory_hostname
         fail_msg: "{{ inventory_hostname }} has become the primary."

@@ -25,5 +25,5 @@
     - name: Fail with recovery instructions
       ansible.builtin.fail:
         msg: >-
-          Stopped at {{ __rebooting }} ({{ ansible_failed_task.name }}): {{ ansible_failed_result.msg | default('failed') }}
-          The remaining hosts were not rebooted. Fix the problem, then rerun reboot.yml to resume.
+          Stopped at {{ __rebooting }} because the task '{{ ansible_failed_task.name }}' failed: {{ ansible_failed_result.msg | default('Unknown error.') }} The
+          remaining hosts were not rebooted. Fix the problem, then rerun reboot.yml to resume.

@@ -3,7 +3,7 @@
 - name: Warn about leftover application credentials
   ansible.builtin.debug:
     msg: >-
-      WARNING: The following belong to applications that are no longer in the inventory: {{ cluster_plan.applications.retired | join(', ') }}. Nothing was
+      WARNING: Found resources for applications that are no longer in the inventory: {{ cluster_plan.applications.retired | join(', ') }}. Nothing was
       revoked. To disable their logins and delete their passwords and certificates from the controller, rerun the playbook with
       -e confirm_retire={{ cluster_plan.name }}. If the applications are still in use, add them back to the inventory.
   run_once: true

@@ -17,7 +17,7 @@
         lock_timeout: 300
       when: inventory_hostname == __balancer and __balancer_status.newer | length > 0
 
-    - name: Find services running outdated binaries
+    - name: Find services that need a restart
       holdfast.persistence._package_status:
         programs: "{{ __balancer_programs }}"
         upgrades: false
@@ -76,5 +76,6 @@
     - name: Fail with recovery instructions
       ansible.builtin.fail:
         msg: >-
-          Stopped at load balancer {{ __balancer }} ({{ ansible_failed_task.name }}): {{ ansible_failed_result.msg | default('failed') }}
-          The remaining load balancers were not updated. Repair this host, then rerun update.yml to resume.
+          Stopped at load balancer {{ __balancer }} because the task '{{ ansible_failed_task.name }}' failed:
+          {{ ansible_failed_result.msg | default('Unknown error.') }} The remaining load balancers were not updated. Repair this host, then rerun update.yml to
+          resume.

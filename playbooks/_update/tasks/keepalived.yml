@@ -5,7 +5,7 @@
 - name: Prevent the other load balancers from claiming the virtual IP
   when: inventory_hostname != __balancer and __balancer in __balancer_update.holders
   block:
-    - name: Schedule keepalived to start automatically
+    - name: Set a fallback timer to restart keepalived
       ansible.builtin.command:
         argv: [systemd-run, --quiet, --collect, --on-active=60, --unit=holdfast-keepalived-back, systemctl, start, keepalived.service]
       changed_when: true
@@ -40,7 +40,7 @@
         name: keepalived.service
         state: started
 
-    - name: Cancel the timer
+    - name: Cancel the fallback timer
       ansible.builtin.systemd_service:
         name: holdfast-keepalived-back.timer
         state: stopped

@@ -30,7 +30,7 @@
       when: "'restart_old' in __upgrade.steps"
 
     # The old configuration no longer exists after a completed upgrade.
-    - name: Write Patroni's configuration for the old version
+    - name: Write the Patroni configuration for the old version
       ansible.builtin.include_role:
         name: holdfast.persistence.patroni
         tasks_from: coming.yml

@@ -11,7 +11,7 @@
   ansible.builtin.assert:
     that: (__unavailable + __unmet) | length == 0 and __new_packages.source_error is not defined
     fail_msg: >-
-      Nothing was changed. PostgreSQL {{ __upgrade.new.version }} needs
+      Nothing was changed. PostgreSQL {{ __upgrade.new.version }} requires
       {{ (__unavailable | map(attribute='package') | select + __unmet) | join(', ') or 'packages that apt cannot install' }}.
       Set host_package_source to a source that provides these packages, and run site.yml and update.yml before you change cluster_postgresql_version.
       {{ __new_packages.source_error | default(__unavailable | map(attribute='reason') | unique | join(' ')) }}

@@ -82,7 +82,7 @@
         reboot_timeout: "{{ __options.upgrade_reboot_timeout }}"
         # Containers share the host kernel's boot ID, so it cannot be used to detect a reboot.
         boot_time_command: systemctl show --property=UserspaceTimestamp --value
-        msg: Upgraded to the next release
+        msg: Rebooting to complete the OS upgrade
       when: __options.upgrade_reboot
 
     - name: Start the cluster services
@@ -107,5 +107,5 @@
     - name: Fail with recovery instructions
       ansible.builtin.fail:
         msg: >-
-          Stopped at {{ __release_host }} ({{ ansible_failed_task.name }}): {{ ansible_failed_result.msg | default('failed') }}
-          The hosts after {{ __release_host }} were not upgraded. Repair this host, then rerun upgrade_release.yml to resume.
+          Stopped at {{ __release_host }} because the task '{{ ansible_failed_task.name }}' failed: {{ ansible_failed_result.msg | default('Unknown error.') }}
+          The remaining hosts were not upgraded. Repair this host, then rerun upgrade_release.yml to resume.

@@ -236,7 +236,7 @@ def _evaluate_engine(entries: Sequence[Entry], engine: str, limit: Limits, now: 
                     "backup_drill_failed",
                     "critical",
                     engine,
-                    f"a drill could not restore {item.label} from {item.repository}",
+                    f"the restore drill failed for backup {item.label} in {item.repository}",
                     "a successful restore drill",
                     "Review the drill result, then take a new backup and verify it.",
                 )

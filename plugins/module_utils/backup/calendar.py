@@ -47,7 +47,7 @@ _LIMITS = {
     "year": (1970, 2199),
     "month": (1, 12),
     "day": (1, 31),
-    "day from the end": (1, 30),
+    "day offset": (1, 30),
     "hour": (0, 23),
     "minute": (0, 59),
     "second": (0, 59),
@@ -103,7 +103,7 @@ def _check_weekdays(word: str) -> None:
 def _check_date(word: str) -> None:
     head, tilde, tail = word.partition("~")
     parts = [*head.split("-"), tail] if tilde else word.split("-")
-    names = ["year", "month", "day from the end" if tilde else "day"]
+    names = ["year", "month", "day offset" if tilde else "day"]
     if len(parts) not in (2, 3):
         raise Refusal(f"{word!r} is not a date in year-month-day or month-day format (any field may be *)")
     for name, part in zip(names[-len(parts) :], parts, strict=True):

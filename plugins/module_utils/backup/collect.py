@@ -311,15 +311,15 @@ def _evaluate_job(job: Mapping[str, Any], moment: float) -> list[Finding]:
     due = job.get("due")
     if not last and due is not None and moment > due + LATE_SECONDS:
         when = datetime.datetime.fromtimestamp(due, datetime.UTC).isoformat(timespec="minutes")
-        found = f"the job has never run, although it was first due at {when}"
-        remedy = f"Run `systemctl start holdfast-backup-{job['name']}.service`, because systemd does not retry a missed first run."
+        found = f"the job was due at {when} but has never run"
+        remedy = f"Start the job with `systemctl start holdfast-backup-{job['name']}.service`. A missed first run is not retried."
         return [
             Finding(
                 "backup_job_never_ran",
                 "warning",
                 job["name"],
                 found,
-                "the job runs at its first scheduled time",
+                "the job runs on schedule",
                 remedy,
             )
         ]

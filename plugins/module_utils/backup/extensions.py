@@ -30,9 +30,7 @@ SELECT json_agg(json_build_object(
   )) ORDER BY extname)
 FROM pg_extension e WHERE extname <> 'plpgsql'
 """
-_REMEDY = (
-    "Declare it in patroni_databases, or add its package to host_packages_extra on the backup host, and run site.yml"
-)
+_REMEDY = "Add the extension to patroni_databases, or add its package to host_packages_extra on the backup host. Then run site.yml"
 
 
 def check(server: Instance, database: str) -> list[Check]:
@@ -41,7 +39,7 @@ def check(server: Instance, database: str) -> list[Check]:
     for extension in json.loads(server.query(_EXTENSIONS, database) or "[]"):
         name, queries = f"extension {extension['name']} in {database}", extension["queries"]
         if not extension["installed"]:
-            checks.append(Check(name, False, f"It is not installed on this host. {_REMEDY}"))
+            checks.append(Check(name, False, f"The extension is not installed on this host. {_REMEDY}"))
             continue
         try:
             script = "".join(f"SELECT max(length(v)) FROM ({query} LIMIT 100) q (v);\n" for query in queries)

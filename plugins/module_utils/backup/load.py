@@ -181,9 +181,7 @@ def _start_jobs(server: Server, dump: Dump, database: str) -> list[str]:
         server.do("SELECT _timescaledb_functions.start_background_workers()", database)
     entries = passes(dump.listing).cron
     if entries and server.query("SELECT current_setting('cron.database_name', true)") != database:
-        return [
-            f"pg_cron and its jobs were not restored, because {database} is not the database in cron.database_name."
-        ]
+        return [f"pg_cron and its jobs were not restored because cron.database_name is not set to {database}."]
     try:
         _restore_entries(server, dump, database, entries, "--single-transaction")
     except Refusal as error:
@@ -254,7 +252,9 @@ def _load_tables(server: Server, desired: DesiredState, dump: Dump, exists: bool
             f"The dump does not contain table {missing[0]}. Available tables include {', '.join(dump.toc.tables[:20])}"
         )
     if not exists:
-        raise Refusal(f"Database {into} does not exist. Nothing was changed. Create it, or restore the entire database")
+        raise Refusal(
+            f"Database {into} does not exist. Nothing was changed. Create the database first, or restore it in full"
+        )
     present = set(server.query(_TABLE_NAMES, into).splitlines())
     there = [table for table in desired.tables if table in present]
     if there and not desired.replace:

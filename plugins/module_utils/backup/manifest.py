@@ -159,7 +159,7 @@ def parse(text: str, label: str = "") -> Manifest:
     if label and content["label"] != label:
         raise Refusal(f"the manifest belongs to backup {content['label']}")
     if seconds(content["end"]) < seconds(content["start"]):
-        raise Refusal(f"the backup ends ({content['end']}) before it starts ({content['start']})")
+        raise Refusal(f"the end time ({content['end']}) is before the start time ({content['start']})")
     manifest = Manifest(
         **{name: content[name] for name in _TEXTS},
         position=content["position"],
@@ -168,7 +168,9 @@ def parse(text: str, label: str = "") -> Manifest:
         extras={name: value for name, value in content.items() if name not in _KEYS},
     )
     if content.get("bytes") != manifest.bytes:
-        raise Refusal(f"bytes is {content.get('bytes')!r}, but the file sizes add up to {manifest.bytes}")
+        raise Refusal(
+            f"the recorded total size is {content.get('bytes')!r}, but the file sizes add up to {manifest.bytes}"
+        )
     return manifest
 
 
@@ -178,7 +180,7 @@ def _files(entries: object) -> tuple[File, ...]:
     files = []
     for entry in entries:
         if not isinstance(entry, dict) or set(entry) != {"path", "bytes", "sha256"}:
-            raise Refusal(f"{entry!r} is not a file entry with path, bytes and sha256")
+            raise Refusal(f"invalid file entry {entry!r}; expected the keys path, bytes and sha256")
         path, size, digest = entry["path"], entry["bytes"], entry["sha256"]
         if not isinstance(path, str) or not _is_inside(path):
             raise Refusal(f"{path!r} is not a path inside the backup")

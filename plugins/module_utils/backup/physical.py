@@ -37,7 +37,7 @@ def run(context: Context, job: Job) -> Result:
     repositories = {item["name"]: item for item in own(context)}
     wanted = job.options.get("repositories") or list(repositories)
     if unknown := set(wanted) - set(repositories):
-        raise Refusal(f"This host does not back up to a repository named {', '.join(sorted(unknown))}")
+        raise Refusal(f"No repository named {', '.join(sorted(unknown))} is configured for backups on this host")
     labels, stored, errors = [], 0, []
     protected: list[str] = []
     for name in wanted:
@@ -52,7 +52,7 @@ def run(context: Context, job: Job) -> Result:
             errors.append(f"repository {name}: {error}")
     if errors:
         raise Refusal("; ".join(errors) + (f" (created: {', '.join(labels)})" if labels else ""))
-    note = f"; kept past the retention period until confirm_expire is set: {', '.join(protected)}" if protected else ""
+    note = f"; set confirm_expire to delete these expired backups: {', '.join(protected)}" if protected else ""
     return Result(f"{job.options['type']} backup {', '.join(labels)}{note}", {"postgresql": labels}, stored)
 
 

@@ -75,7 +75,7 @@ def parse(text: str) -> Proof:
     if proof.verdict not in VERDICTS:
         raise Refusal(f"verdict {proof.verdict!r} is not one of {', '.join(VERDICTS)}")
     if proof.ok and not all(check.ok for check in proof.checks):
-        raise Refusal("the drill is recorded as successful although a check failed")
+        raise Refusal("the drill result is marked as successful but contains a failed check")
     return proof
 
 
@@ -100,7 +100,7 @@ def unrehearsed(found: Iterable[Proof], version: int, now: float) -> str:
     last = max(own, key=lambda proof: seconds(proof.proved))
     if not last.ok:
         why = "; ".join(check.detail for check in last.checks if not check.ok)
-        return f"the rehearsal at {last.proved} with backup {last.label} failed: {why}"
+        return f"the upgrade rehearsal failed (backup {last.label}, run at {last.proved}): {why}"
     if now - seconds(last.proved) > REHEARSAL_SECONDS:
         return f"the last rehearsal ran at {last.proved}, more than {REHEARSAL_SECONDS // 3600} hours ago"
     return ""

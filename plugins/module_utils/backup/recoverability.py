@@ -34,14 +34,18 @@ def check(catalog: Catalog, number: int, name: str, reported: int) -> Iterator[F
     archive, timeline = catalog.archive(system), current_timeline(catalog, system, reported)
     routes = recovery.routes(catalog, system, timeline)
     if backups and backups[-1].faulty:
-        remedy = "Find the damaged pages with `pgbackrest info --set`, then repair them or restore an earlier state."
+        remedy = (
+            "Find the damaged pages with `pgbackrest info --set`, then repair them or restore from an earlier backup."
+        )
         found = f"backup {backups[-1].label} has page checksum errors"
         yield Finding("backup_checksum_errors", "critical", name, found, "no checksum errors", remedy)
     lacks_history = timeline not in archive or not archive[timeline].history_archived
     if lacks_history and any(backup.stop_timeline < timeline for backup in backups):
         file = timelines.history_name(timeline)
-        found = f"the archive is missing {file}, so earlier backups cannot be recovered to the primary's timeline"
-        remedy = f"Repair archiving, and push pg_wal/{file} from the primary with `pgbackrest archive-push`. {_BACK_UP}"
+        found = f"the archive is missing {file}, so earlier backups cannot be rolled forward to the primary's timeline"
+        remedy = (
+            f"Fix WAL archiving, then push pg_wal/{file} from the primary with `pgbackrest archive-push`. {_BACK_UP}"
+        )
         yield Finding(
             "backup_history_missing",
             "warning" if routes else "critical",
@@ -51,18 +55,20 @@ def check(catalog: Catalog, number: int, name: str, reported: int) -> Iterator[F
             remedy,
         )
     elif not routes:
-        found = f"no backup can be recovered to timeline {timeline}" if backups else "the cluster has no backups"
+        found = f"no backup can be rolled forward to timeline {timeline}" if backups else "the cluster has no backups"
         yield Finding("backup_missing", "critical", name, found, "a restorable backup", _BACK_UP)
     if routes and (gaps := routes[-1][1].gaps or routes[0][1].gaps):
         found = f"WAL is missing: {'; '.join(map(str, gaps))}"
         if routes[-1][1].gaps:
-            yield Finding("backup_archive_gap", "critical", name, found, "no gap after the newest backup", _BACK_UP)
+            yield Finding(
+                "backup_archive_gap", "critical", name, found, "no missing WAL since the latest backup", _BACK_UP
+            )
         else:
-            remedy = "Recovery to a point between the gap and the next backup is not possible. Wait for the older backups to expire."
+            remedy = "You cannot recover to a point between the WAL gap and the next backup. This finding clears when older backups expire."
             yield Finding("backup_archive_gap", "info", name, found, "no gap", remedy)
     if reported and (foreign := timelines.foreign(archive, timeline)):
         found = f"another server has archived timeline {', '.join(map(str, foreign))}; the primary is on {timeline}"
         remedy = (
             "Disable archiving on that server, then remove its timeline from the archive (docs/runbooks/archiving.md)."
         )
-        yield Finding("backup_foreign_timeline", "critical", name, found, "only this cluster's timelines", remedy)
+        yield Finding("backup_foreign_timeline", "critical", name, found, "no timelines from other servers", remedy)

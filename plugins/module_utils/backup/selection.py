@@ -57,7 +57,7 @@ def parse_desired(content: Mapping[str, Any]) -> DesiredState:
     if not desired.database and (desired.source == "physical" or desired.kind != "globals"):
         raise Refusal("restore_database is missing. Set it to the name of the database to restore")
     if desired.source == "physical" and desired.kind != "full":
-        raise Refusal("restore_kind applies only to dumps. Omit it with restore_source=physical")
+        raise Refusal("restore_kind applies only to dumps. Omit it when using restore_source=physical")
     if desired.source == "logical" and (desired.type != "latest" or desired.target):
         raise Refusal(
             "Dumps do not support point-in-time recovery. restore_type and restore_target require restore_source=physical"
@@ -73,6 +73,6 @@ def parse_desired(content: Mapping[str, Any]) -> DesiredState:
         raise Refusal("restore_tables requires a full dump. Set restore_kind=full")
     if len(desired.into or desired.database) > _LONGEST - 24:
         raise Refusal(
-            f"restore_into {desired.into or desired.database!r} is too long. Use at most {_LONGEST - 24} characters"
+            f"Database name {desired.into or desired.database!r} is too long. Limit restore_into to {_LONGEST - 24} characters"
         )
     return desired

@@ -168,7 +168,7 @@ def _evaluate_membership(cluster: Cluster, declared: Sequence[str]) -> Iterable[
     names = sorted(member.label for member in cluster.members)
     if declared and names != sorted(declared):
         remedy = (
-            "If some members have formed a separate cluster with its own data, stop them, move their data "
+            "If some members have formed a separate cluster, stop them, move their data "
             "directories aside and rerun the playbook. Add or remove members of a running cluster one at a time."
         )
         yield Finding("etcd_members", "critical", "etcd", ", ".join(names), ", ".join(sorted(declared)), remedy)
@@ -201,7 +201,9 @@ def _evaluate_quorum(cluster: Cluster) -> Iterable[Finding]:
     up = sum(1 for member in cluster.voters if member.status is not None)
     found = f"{up} of {voters} voters are responding (quorum is {cluster.quorum})"
     if cluster.margin < 0:
-        remedy = "Recover the failed members. Until then, the PostgreSQL primary is demoted or runs in failsafe mode."
+        remedy = (
+            "Recover the failed members. Without quorum, Patroni either demotes the primary or enters failsafe mode."
+        )
         yield Finding("etcd_quorum", "critical", "etcd", found, f"at least {cluster.quorum}", remedy)
     elif cluster.margin == 0 and voters > 1:
         remedy = "Recover the failed members. One more failure will cause a loss of quorum."
@@ -257,7 +259,7 @@ def _evaluate_progress(cluster: Cluster) -> Iterable[Finding]:
             )
     versions = sorted({status.version for _member, status in alive})
     if len(versions) > 1:
-        remedy = "Finish updating all members."
+        remedy = "Update all members to the same version."
         yield Finding("etcd_versions", "warning", "etcd", ", ".join(versions), "one version", remedy)
 
 

@@ -149,7 +149,7 @@ def removal_problems(cluster: Cluster, member: Member, spare: int) -> Iterator[s
         found = f"only {len(alive)} of {len(left)} remaining voters would be healthy (quorum is {quorum})"
         wanted = f"tolerate losing {spare} more" if spare else "keep quorum"
         yield (
-            f"{found}, and the cluster must {wanted}. Add a member first, recover the failed members, or replace this host "
+            f"{found}, but the cluster must {wanted}. Add a member first, recover the failed members, or replace this host "
             "with replace_node.yml"
         )
 
@@ -158,7 +158,7 @@ def _refuse_second_learner(cluster: Cluster, own: Member | None) -> None:
     for member in cluster.members:
         if member.is_learner and member != own:
             raise Refusal(
-                f"{member.label} is still a learner, and etcd allows only one at a time. Run site.yml to promote it, or remove it"
+                f"{member.label} is still a learner, and etcd allows only one learner at a time. Remove it, or run site.yml to promote it"
             )
 
 

@@ -50,7 +50,7 @@ def plan(cluster: Cluster, quota: int) -> tuple[Step, ...]:
     silent = [f"{m.label} ({m.error or 'never started'})" for m in cluster.members if m.status is None]
     if silent:
         raise Refusal(
-            f"{', '.join(silent)} did not respond, and the alarm will recur unless every member is defragmented. "
+            f"{', '.join(silent)} did not respond. All members must be defragmented, or the alarm will recur. "
             "Start the member, or remove it with remove_node.yml"
         )
     leader = cluster.leader

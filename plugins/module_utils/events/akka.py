@@ -147,7 +147,7 @@ def parse(rows: Sequence[Mapping[str, Any]], mapping: str, schema: str, snapshot
     if len(metadata) > 1:
         raise Refusal(
             f"Cannot determine the metadata table: schema {schema} contains both {' and '.join(row['name'] for row in metadata)}",
-            "Drop the one that does not match the application's metadata.table-name.",
+            "Drop the table that does not match the application's metadata.table-name.",
         )
     tags = [row for row in rows if (row["schema"], row["name"]) == (schema, "tags")] if mapping == "default" else []
     if tags and "ordering_id" not in [column["name"] for column in tags[0]["columns"]]:

@@ -168,7 +168,7 @@ class _Stage:
             if self.desired.on_conflict == REFUSE:
                 more = f" and {len(found) - NAMED} more" if len(found) > NAMED else ""
                 raise Refusal(
-                    f"Archive {self.archive.name} has conflicts because {reason}. Affected IDs: {', '.join(found[:NAMED])}{more}. "
+                    f"Archive {self.archive.name} has conflicts: {reason}. Affected IDs: {', '.join(found[:NAMED])}{more}. "
                     "Nothing was written",
                     "Set on_conflict=skip to leave these IDs unchanged.",
                 )
@@ -186,7 +186,7 @@ class _Stage:
         """Build a query for staged snapshot or metadata rows whose key is not in the target table."""
         table = _target(self.journal, part)
         if table is None:
-            raise AssertionError(f"{part.file}: the target table should already have been validated")
+            raise AssertionError(f"{part.file}: target table unexpectedly missing after validation")
         same = " AND ".join(f"t.{identifier(name)} = s.{identifier(name)}" for name in table.key)
         listed = ", ".join(f"s.{identifier(name)}" for name in part.columns)
         there = f"SELECT 1 FROM {self.journal.qualified(table.name)} t WHERE {same}"
@@ -248,7 +248,7 @@ def _run(staged: _Stage, check: bool) -> Outcome:
 def _require_free(staged: _Stage) -> None:
     if staged.follows:
         raise Refusal(
-            f"Archive {staged.archive.name} has no ordering values to preserve", "Import it with ordering=dense."
+            f"Archive {staged.archive.name} has no ordering values to preserve", "Retry the import with ordering=dense."
         )
     table = staged.journal.qualified(staged.journal.journal.name)
     taken = staged.session.rows(
@@ -290,8 +290,8 @@ def _batch(staged: _Stage, first: int) -> None:
             ) from error
         if error.state == "23505":
             raise Refusal(
-                f"An actor in archive {staged.archive.name} wrote to the journal during the import ({error}). The current batch was "
-                "rolled back, and earlier batches are intact",
+                f"An actor wrote to the journal while its events were being imported from {staged.archive.name} ({error}). "
+                "The current batch was rolled back, and earlier batches are intact",
                 "Stop the actors, then retry the import.",
             ) from error
         raise
@@ -323,7 +323,7 @@ def _follow(staged: _Stage, outcome: Outcome) -> None:
     for statement in follow.keep_numbers(journal, newest):
         outcome.metadata += _touched(session, statement)
     _require_none(staged, follow.unwritten_query(journal), "have journal events that differ from the source")
-    _require_none(staged, follow.unequal_query(journal), "have an event count that differs from the source")
+    _require_none(staged, follow.unequal_query(journal), "have different event counts in the source and the target")
 
 
 def _touched(session: Session, statement: str) -> int:
@@ -344,7 +344,7 @@ def _add(staged: _Stage, role: str) -> None:
     for part in staged.archive.of(role):
         table = _target(staged.journal, part)
         if table is None:
-            raise AssertionError(f"{part.file}: the target table should already have been validated")
+            raise AssertionError(f"{part.file}: target table unexpectedly missing after validation")
         listed = ", ".join(map(identifier, part.columns))
         staged.session.ask(
             f"INSERT INTO {staged.journal.qualified(table.name)} ({listed}) {staged.missing(part)} ON CONFLICT DO NOTHING"

@@ -169,7 +169,9 @@ def require_importable(archive: Archive, kind: str) -> None:
     """Raise Refusal unless the archive is importable and of the given kind."""
     if archive.kind != kind:
         program = {MARTEN: "events_import.yml", AKKA: "akka_import.yml"}[archive.kind]
-        raise Refusal(f"Archive {archive.name} is of kind {archive.kind}, not {kind}. Import it with {program}.")
+        raise Refusal(
+            f"Archive {archive.name} contains {archive.kind} events, not {kind} events. Import it with {program}."
+        )
     if archive.encoding != COPY_TEXT:
         raise Refusal(
             f"{archive.name} is in {archive.encoding} format, which is intended for inspection and external tools and cannot be imported. "

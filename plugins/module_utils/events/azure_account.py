@@ -166,7 +166,7 @@ def _in_words(what: str) -> Iterator[None]:
         yield
     except exceptions.ResourceNotFoundError as error:
         raise Refusal(
-            f"The storage account has no {what}", "Use the name from the application's configuration."
+            f"The storage account has no {what}", "Check that the name matches the application's configuration."
         ) from error
     except exceptions.HttpResponseError as error:
         if error.status_code in (401, 403):

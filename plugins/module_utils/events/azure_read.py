@@ -181,7 +181,7 @@ def _left(path: str, label: str, order: Order) -> _Spool | None:
         return None
     if state["asked"] != order.reported:
         raise Refusal(
-            f"{path} has not been imported yet and contains events from a different table or mapping",
+            f"{path} already contains unimported events from a different table or mapping",
             "Import it, delete it, or choose another archive name.",
         )
     parts = [Part(**{**part, "columns": tuple(part["columns"])}) for part in state["parts"]]

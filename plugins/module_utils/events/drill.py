@@ -82,7 +82,9 @@ def server(context: Context, parent: str, user: str = "") -> Iterator[Reach]:
     account.make_server_folder(folder, user)
     try:
         options = ["--auth=trust", f"--username={USER}", "--encoding=UTF8", "--locale=C.UTF-8", "--no-sync"]
-        run_program([f"{bin_dir}/initdb", f"--pgdata={data_dir}", *options], user=user, what="initdb for the drill")
+        run_program(
+            [f"{bin_dir}/initdb", f"--pgdata={data_dir}", *options], user=user, what="initdb for the restore drill"
+        )
         with rights_of_user(user), open(f"{data_dir}/postgresql.auto.conf", "a", encoding="utf-8") as file:
             file.write(_SETTINGS.format(folder=folder, port=PORT))
         start = [
@@ -93,7 +95,7 @@ def server(context: Context, parent: str, user: str = "") -> Iterator[Reach]:
             f"--timeout={SECONDS}",
             "start",
         ]
-        run_program(start, user=user, seconds=SECONDS + 30, what="pg_ctl start for the drill")
+        run_program(start, user=user, seconds=SECONDS + 30, what="pg_ctl start for the restore drill")
         yield Reach(bin_dir, folder, PORT, USER, "postgres")
     finally:
         instance.remove(folder, bin_dir, user)

@@ -21,8 +21,8 @@ def fill(target: Target, check: bool) -> Outcome:
     """Copy everything into an empty store."""
     if target.archive.cut:
         raise Refusal(
-            f"Archive {target.archive.name} starts in the middle of {target.archive.cut} streams, "
-            "and the store has none of their earlier events. Nothing was written. "
+            f"Archive {target.archive.name} is missing the first events of {target.archive.cut} streams, "
+            "and those events are not in the store either. Nothing was written. "
             "Import the preceding archive first, or export complete streams."
         )
     _require_new_progression(target)

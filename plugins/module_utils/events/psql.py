@@ -260,7 +260,7 @@ def compress(
 def _pipe(stream: IO[Any] | None) -> IO[Any]:
     """Return a subprocess pipe, asserting that it exists."""
     if stream is None:
-        raise AssertionError("the required pipe was not opened for this process")
+        raise AssertionError("the subprocess was started without the required pipe")
     return stream
 
 

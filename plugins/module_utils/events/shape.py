@@ -268,7 +268,7 @@ def _lanes(
         suffix = name.removeprefix(f"{EVENTS}_")
         if tenants.get(tenant) != suffix:
             raise Refusal(
-                f"{schema}.{name} stores tenant {tenant}, but {TENANT_PARTITIONS} maps that tenant to "
+                f"{schema}.{name} is the partition for tenant {tenant}, but {TENANT_PARTITIONS} maps that tenant to "
                 f"{tenants.get(tenant) or 'no partition'}. Repair the partitions from the application first."
             )
         sequence = f"{SEQUENCE}_{suffix}"

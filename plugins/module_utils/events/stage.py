@@ -59,7 +59,7 @@ def resolve(target: Target, outcome: Outcome, append: bool) -> None:
         if target.desired.on_conflict == REFUSE:
             more = f" and {len(found) - NAMED} more" if len(found) > NAMED else ""
             raise Refusal(
-                f"Archive {target.archive.name} has conflicts because {reason}. Affected streams: {', '.join(found[:NAMED])}{more}. "
+                f"Archive {target.archive.name} has conflicts: {reason}. Affected streams: {', '.join(found[:NAMED])}{more}. "
                 "Nothing was written. Set on_conflict=skip to leave these streams unchanged."
             )
         session.ask(marten.drop_streams(shape, query))
@@ -68,7 +68,7 @@ def resolve(target: Target, outcome: Outcome, append: bool) -> None:
     if taken:
         reported = ", ".join(row[0] for row in taken)
         raise Refusal(
-            f"The store already uses sequence numbers from archive {target.archive.name} ({reported}). Nothing was written. "
+            f"Sequence numbers in archive {target.archive.name} are already in use ({reported}). Nothing was written. "
             "Set mode=append to assign new sequence numbers."
         )
 

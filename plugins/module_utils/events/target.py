@@ -188,7 +188,7 @@ def evaluate(shape: Shape, archive: Archive) -> dict[str, tuple[str, ...]]:
     if lacking:
         raise Refusal(
             f"Schema {shape.schema} is incompatible with archive {archive.name}: {'; '.join(lacking)}. Nothing was written. "
-            "Create the tables by starting an application with the same settings and the same or a newer Marten version, then retry."
+            "Start the application to create the tables, then retry. Use the source's settings and Marten version (or newer)."
         )
     return columns
 

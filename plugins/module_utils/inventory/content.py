@@ -98,7 +98,14 @@ def _settings(
             target = databases.setdefault(row["database"], {}) if row["database"] else everywhere
             target[name] = text
         for name in row["hidden"]:
-            notes.append(Note(AREA, "secret", "settings", f"Declare {name} {whose}, or confirm_revoke will reset it."))
+            notes.append(
+                Note(
+                    AREA,
+                    "secret",
+                    "settings",
+                    f"Add the {name} setting {whose} to the inventory. Otherwise, a run with confirm_revoke will reset it.",
+                )
+            )
     return everywhere, {database: values for database, values in databases.items() if values}
 
 

@@ -368,7 +368,9 @@ def _users(
 
 def _own_user(user: Mapping[str, Any]) -> list[Note]:
     if user["name"] == "default":
-        text = "Clients can log in as the default user, which the role disables. Add a named user for them to valkey_users first."
+        text = (
+            "The role will disable the default user. If any clients use it, add a dedicated user to valkey_users first."
+        )
         return [Note(AREA, "decide", "valkey_users", text)] if user["enabled"] else []
     if user["name"] in ("admin", "replication"):
         text = f"Save the password for {user['name']} as valkey_{user['name']} in cluster_secrets_dir."
@@ -468,7 +470,7 @@ def _weights(view: View) -> tuple[dict[str, float], list[Note]]:
     if not counts or max(counts.values()) - min(counts.values()) <= 1:
         return {}, []
     even = ranges.SLOT_COUNT / len(counts)
-    text = "Slots are unevenly distributed. The weights roughly preserve this distribution; without them, site.yml rebalances the slots."
+    text = "Slots are unevenly distributed. Keep the exported weights to roughly preserve this, or remove them to have site.yml rebalance."
     return {node: round(count / even, 3) for node, count in counts.items()}, [
         Note(AREA, "decide", "valkey_instances", text)
     ]

@@ -8,7 +8,7 @@ from .exposition import Family
 # Written by holdfast-metrics, on every host.
 HOST = {
     "holdfast_build_info": Family(
-        "Always 1, labeled with the collection version that produced these metrics.", ("version",)
+        "Always 1. The version label contains the installed collection version.", ("version",)
     ),
     "holdfast_collected_timestamp_seconds": Family("Unix timestamp of the last metrics update."),
     "holdfast_collect_seconds": Family("Duration of the collector's last run.", ("part",)),
@@ -17,7 +17,7 @@ HOST = {
         "Number of findings for a check.yml rule, or 0 if the check passes.", ("engine", "rule", "severity")
     ),
     "holdfast_finding_info": Family(
-        "Set to 1 for each finding and labeled with the affected member, slot or unit.",
+        "Always 1. One series per finding, with labels identifying the affected member, slot or unit.",
         ("engine", "rule", "severity", "where"),
     ),
     "holdfast_operation_running": Family("Whether a playbook is modifying the cluster.", ("playbook",)),
@@ -35,7 +35,7 @@ HOST = {
         "Size of a file system that node exporter cannot access.", ("device", "mountpoint")
     ),
     "holdfast_certificate_end_timestamp_seconds": Family(
-        "Certificate expiration as a Unix timestamp, with a resolution of one day.", ("file",)
+        "Unix timestamp at which the certificate expires, accurate to within one day.", ("file",)
     ),
     "holdfast_address_held": Family("Whether the virtual IP is assigned to this host.", ("address",)),
     "holdfast_postgresql_up": Family("Whether the local PostgreSQL server responds to queries."),
@@ -51,8 +51,8 @@ HOST = {
     "holdfast_postgresql_slot_active": Family("Whether a replication slot on this primary is active.", ("slot",)),
     "holdfast_postgresql_slot_retained_bytes": Family("WAL retained by a replication slot on this primary.", ("slot",)),
     "holdfast_postgresql_xid_age": Family("Age of the database's oldest unfrozen transaction ID.", ("database",)),
-    "holdfast_postgresql_lag_bytes": Family("Replay lag in bytes, measured from the leader.", ("member",)),
-    "holdfast_postgresql_lag_seconds": Family("Replay lag in seconds, measured from the leader.", ("member",)),
+    "holdfast_postgresql_lag_bytes": Family("Replay lag behind the leader, in bytes.", ("member",)),
+    "holdfast_postgresql_lag_seconds": Family("Replay lag behind the leader, in seconds.", ("member",)),
     "holdfast_postgresql_statement_seconds_total": Family(
         "Total execution time of each of the top ten statements.",
         ("database", "user", "queryid"),
@@ -69,7 +69,7 @@ HOST = {
     "holdfast_route_up": Family("Whether a server is reachable through this load balancer port.", ("port",)),
     "holdfast_route_seconds": Family("Time to connect and run a query through this load balancer port.", ("port",)),
     "holdfast_route_member": Family(
-        "Set to 1 for the member reached through this load balancer port.", ("port", "member")
+        "Always 1. The member label identifies the server that this load balancer port routes to.", ("port", "member")
     ),
     "holdfast_pool_wait_seconds": Family("Wait time of the oldest queued client in the pool.", ("database", "user")),
     "holdfast_pool_clients": Family("Number of active or waiting clients in the pool.", ("database", "user", "state")),
@@ -98,7 +98,7 @@ HOST = {
 BACKUP = {
     "holdfast_backup_read_timestamp_seconds": Family("Unix timestamp of the last backup catalog scan."),
     "holdfast_backup_limit_seconds": Family(
-        "Maximum age of the last successful backup or verification, or 0 for no limit.", ("engine", "what")
+        "Maximum allowed age of the last successful backup or verification, or 0 for no limit.", ("engine", "what")
     ),
     "holdfast_backup_last_good_timestamp_seconds": Family(
         "Unix timestamp at which the last successful backup finished, or 0 if there is none.", ("engine",)

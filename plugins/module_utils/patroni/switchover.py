@@ -133,7 +133,7 @@ def _defects(member: Member, leader: Member, desired: DesiredState) -> Iterator[
     elif member.lag > desired.maximum_lag:
         yield f"is {member.lag} bytes behind (maximum {desired.maximum_lag})"
     if desired.other_zone and _zone(member, desired) in ("", _zone(leader, desired)):
-        yield f"is in zone '{_zone(member, desired)}' but must be in a zone other than '{_zone(leader, desired)}', where {leader.name} runs"
+        yield f"is in zone '{_zone(member, desired)}' but must be in a different zone from {leader.name} ('{_zone(leader, desired)}')"
 
 
 def _says(member: Member, tag: str) -> bool:

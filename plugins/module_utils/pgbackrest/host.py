@@ -321,7 +321,7 @@ class Trial:
         if failures:
             raise Refusal(
                 f"The restored data failed the checks in restore_probes: {'; '.join(failures)}",
-                "Restore to another target, or roll back with restore_action=back",
+                "Retry with a different recovery target, or roll back with restore_action=back",
             )
 
     def _change_identifier(self, options: Clone) -> None:
@@ -372,7 +372,7 @@ def _detach(server: Server, options: Clone) -> None:
             if not available:
                 raise Refusal(
                     f"The database {database} uses the extension {extension}, which is not installed, "
-                    "so the clone does not accept connections",
+                    "so connections to the clone remain blocked",
                     "Declare it in patroni_databases and rerun clone.yml",
                 )
             if extension in clone.DISABLE_JOBS:
@@ -384,7 +384,7 @@ def _detach(server: Server, options: Clone) -> None:
                 query(f"\\set VERBOSITY terse\n{clone.SESSION}{script['query']}\n;\nCOMMIT", script["database"])
         except Refusal as error:
             raise Refusal(
-                f"clone_sql[{index}] failed, so the clone does not accept connections: {error}",
+                f"clone_sql[{index}] failed, so connections to the clone remain blocked: {error}",
                 "Fix the SQL and rerun clone.yml, or roll back with restore_postgresql.yml -e restore_action=back",
             ) from error
     for database in dict.fromkeys(script["database"] for script in options.sql):

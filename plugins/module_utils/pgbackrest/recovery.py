@@ -333,7 +333,7 @@ def _no_route(archive: timelines.Archive, number: int, backups: Sequence[Backup]
     if number in archive and not archive[number].history_archived:
         name = timelines.history_name(number)
         return (
-            f"The archive is missing {name}, so no backup can be recovered to timeline {number}",
+            f"The archive is missing {name}, so no backup can be rolled forward to timeline {number}",
             f"If a member still has pg_wal/{name}, add it with `pgbackrest archive-push`. {remedy}",
         )
     return f"No backup has the WAL required to reach timeline {number}", remedy
@@ -379,7 +379,7 @@ def replayed(log: str) -> int:
 
 def explain_failure(log: str, path: str) -> tuple[str, str]:
     """Return the problem and the remedy for a server that exited during recovery, from the end of its log."""
-    remedy = "Restore to another target, or roll back with restore_action=back"
+    remedy = "Retry with a different recovery target, or roll back with restore_action=back"
     if "before configured recovery target was reached" in log:
         remedy = f"If the target precedes the backup, choose an older backup with restore_label. {remedy}"
     errors = [line for line in log.splitlines() if re.search("(FATAL|PANIC|ERROR):", line) and "accepting" not in line]
@@ -395,7 +395,7 @@ def _range(backups: Sequence[Backup]) -> str:
     first = backups[0]
     labels = ", ".join(dict.fromkeys(backup.label for backup in backups[-5:]))
     return (
-        f"The earliest target is {stamp(first.stop + _RESOLUTION)} or LSN {format_lsn(first.stop_lsn)}, "
+        f"The earliest possible recovery target is {stamp(first.stop + _RESOLUTION)} or LSN {format_lsn(first.stop_lsn)}, "
         f"the end of backup {first.label}. The newest backups are {labels}"
     )
 

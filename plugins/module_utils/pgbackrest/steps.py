@@ -190,7 +190,9 @@ def _restore(
 ) -> Decision:
     names = _names(hosts)
     if state and state.phase in (ROLLING_BACK, ROLLED_BACK):
-        raise Refusal(f"The rollback of restore {state.id} is incomplete", "Complete it with restore_action=back")
+        raise Refusal(
+            f"The rollback of restore {state.id} is incomplete", "Rerun the playbook with restore_action=back"
+        )
     if state and _opened(state, hosts):
         if resumed := _resume_opened(state, hosts, request):
             return resumed
@@ -206,7 +208,8 @@ def _restore(
         state = State(serial, new_id, _most_advanced(hosts).name, PLANNED, delta)
     if state.delta != delta:
         raise Refusal(
-            f"Restore {state.id} was started with restore_delta={state.delta}", "Rerun the playbook with the same value"
+            f"Restore {state.id} was started with restore_delta={state.delta}",
+            "Rerun the playbook with the same restore_delta setting",
         )
     # The source of a clone keeps running, and may have expired the chosen backup or changed its timeline.
     needs_plan = state.request != request or ("source" in request and state.phase == RESTORING)
@@ -259,7 +262,7 @@ def _back(state: State | None, hosts: Sequence[Host]) -> Decision:
         raise _too_late(state)
     if state.delta and state.phase != PLANNED:
         raise Refusal(
-            f"Restore {state.id} is a delta restore, which has overwritten the data on {state.host}",
+            f"Restore {state.id} is a delta restore and has already overwritten the data on {state.host}",
             "Rerun the restore with the same or a different target",
         )
     names, best = _names(hosts), _most_advanced(hosts).name

@@ -60,17 +60,17 @@ REMEDIES = {
     "automatic_failover": "Run patronictl resume when maintenance is complete. Automatic failover is disabled until then.",
     "replica_streaming": "Check the PostgreSQL log on the replica. If the replica has diverged, run patronictl reinit.",
     "same_timeline": "If the replica does not switch timelines within a minute, pg_rewind has failed. In that case, run patronictl reinit.",
-    "rewind_rights": "Run site.yml --tags patroni to grant the privileges. Until then, a diverged member must be reinitialized.",
+    "rewind_rights": "Run site.yml --tags patroni to grant the privileges. Without them, pg_rewind cannot repair a diverged member.",
     "lag_bytes": "Check disk and network performance, and look for long-running queries that delay replay on the replica.",
     "lag_seconds": "Check for long-running queries that delay replay on the replica. Also check disk and network performance.",
     "synchronous_mode": "Run site.yml to restore the declared dynamic configuration, or update the inventory.",
     "synchronous_standbys": "Recover the replicas and check the Patroni log. Do not set synchronous_standby_names manually.",
     "synchronous_commit": "Remove the synchronous_commit override. It allows commits to be acknowledged before they reach a standby.",
-    "commits_can_end": "Recover one of the listed standbys. Patroni removes failed standbys from the list in its next HA cycle.",
-    "slot_usable": "Rebuild the slot's consumer. If it is a cluster member, run patronictl reinit. Otherwise, recreate the slot.",
+    "commits_can_end": "Bring a listed standby back online, or wait for Patroni to remove the failed standbys from the list.",
+    "slot_usable": "If a cluster member uses the slot, run patronictl reinit. Otherwise, recreate the slot and resync its consumer.",
     "slot_active": "Reconnect the consumer or drop the slot. An inactive slot retains WAL until the disk is full.",
     "slot_retained_wal": "Make sure the consumer catches up, or drop the slot. Use max_slot_wal_keep_size to limit retained WAL.",
-    "slot_lag": "Check that the consumer is keeping up and confirming its position.",
+    "slot_lag": "Check that the consumer is keeping up and acknowledging the changes it receives.",
     "slot_missing": "Run site.yml and check this member's Patroni log. A failover to this member would lose the slot's position.",
     "slot_undeclared": "Add the slot to patroni_logical_slots so that it survives a failover, or list it with `state: absent` to drop it.",
     "archiving_off": "Configure backups. Point-in-time recovery requires WAL archiving.",
@@ -215,7 +215,11 @@ def _members(patroni: PatroniView, declared: Declared, servers: list[Server]) ->
     for name in declared.members:
         if name not in known:
             yield _broken(
-                "member_known", "critical", name, "not in the Patroni cluster", "all declared members are present"
+                "member_known",
+                "critical",
+                name,
+                "not in the Patroni cluster",
+                "all inventory members are in the cluster",
             )
     reported = {server.name for server in servers if _waiting_for_restart(server)}
     for member in patroni.cluster.members:
@@ -308,7 +312,7 @@ def _names_fit(primary: Server, names: StandbyNames, patroni: PatroniView) -> It
         yield _broken("synchronous_standbys", "critical", primary.name, found, allowed)
     wanted = min(patroni.synchronous_node_count, len(replicas))
     if names.count < wanted:
-        allowed = f"a standby count of {wanted}, based on synchronous_node_count"
+        allowed = f"{wanted} synchronous standby(s), based on synchronous_node_count"
         yield _broken("synchronous_standbys", "warning", primary.name, found, allowed)
     voters = {member.name for member in patroni.cluster.members if member.role == SYNCHRONOUS_ROLES[mode]}
     if set(names.names) != voters and not set(names.names) & ANYBODY:
@@ -410,7 +414,7 @@ def _waiting_for_restart(server: Server) -> list[str]:
 
 def _each_server(server: Server) -> Iterator[Finding]:
     if server.archiver.overridden:
-        found = f"ALTER SYSTEM has set {server.archiver.overridden}"
+        found = f"{server.archiver.overridden} overridden with ALTER SYSTEM"
         yield _broken("archive_override", "critical", server.name, found, "the value from the Patroni configuration")
     if server.replay_paused:
         yield _broken("replay_paused", "warning", server.name, "replay is paused", "replay is running")

@@ -64,7 +64,7 @@ def _locks(session: Session, balancer: str, pool: str) -> Iterator[Finding]:
             "pool_locks",
             "warning",
             _where(session, balancer, pool),
-            f"an idle connection holds session-level advisory lock {lock}, acquired {_ago(session.rested)} to "
+            f"an idle connection holds session-level advisory lock {lock}, acquired between {_ago(session.rested)} and "
             f"{_ago(session.connected)} ago" + _application(session),
             "no session-level advisory locks on shared connections",
             f"Configure the client to connect to {session.database}_session. "

@@ -133,7 +133,7 @@ def _reachable(server: Server, certificate: str, accepted: Collection[str]) -> I
     if settings["listen_addresses"].strip() in ("", "localhost", "127.0.0.1", "::1"):
         yield (
             f"listen_addresses is '{settings['listen_addresses']}', so replicas cannot connect. Set it to '*' and restart the server "
-            "at a convenient time"
+            "during a maintenance window"
         )
     if settings["wal_level"] == "minimal":
         yield "wal_level is minimal. Set it to replica and restart the server"
@@ -172,7 +172,7 @@ def _losses(server: Server, target: Target) -> Iterator[tuple[str, str]]:
     if server.altered:
         yield (
             "altered",
-            f"ALTER SYSTEM has set {', '.join(server.altered)}, which would override the inventory. Move the values to "
+            f"ALTER SYSTEM settings ({', '.join(server.altered)}) would override the inventory. Move the values to "
             "patroni_parameters and run ALTER SYSTEM RESET (accept: altered)",
         )
     if server.md5:
@@ -186,7 +186,7 @@ def _losses(server: Server, target: Target) -> Iterator[tuple[str, str]]:
     if other:
         yield (
             "collation",
-            f"The collation version of {', '.join(sorted(other))} differs from glibc {target.glibc} on the cluster "
+            f"The collation version of {', '.join(sorted(other))} differs from the glibc version ({target.glibc}) on the cluster "
             "hosts, so text indexes would have to be rebuilt (accept: collation)",
         )
 

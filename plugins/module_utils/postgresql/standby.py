@@ -29,7 +29,7 @@ def check_promotion(host: str, upstream: Site | None, beside_primary: bool) -> N
     """Raise Refusal if both sites would accept writes. upstream is None if the server at host is unreachable."""
     if upstream and not upstream.replica and not beside_primary:
         raise Refusal(
-            f"Nothing was changed. {host} is a primary, so both sites would accept writes",
+            f"{host} is a primary, so both sites would accept writes after promotion. Nothing was changed",
             "Run demote_cluster.yml there first, or stop that server. To keep both primaries, add -e promote_beside_primary=true",
         )
 
@@ -38,13 +38,13 @@ def check_demotion(host: str, upstream: Site, own: Site) -> None:
     """Raise Refusal if this cluster's primary cannot replicate from the server at host."""
     if upstream.system != own.system:
         raise Refusal(
-            f"Nothing was changed. {host} has system identifier {upstream.system}, but this cluster has {own.system}",
+            f"{host} has system identifier {upstream.system}, but this cluster has {own.system}. Nothing was changed",
             "Correct patroni_standby_cluster",
         )
     # Two sites that were promoted independently can choose the same number, and pg_rewind then sees no divergence.
     if upstream.timeline == own.timeline:
         raise Refusal(
-            f"Nothing was changed. This site and {host} are both primaries and have diverged on timeline {own.timeline},"
-            " so this site cannot become a standby",
+            f"This site and {host} are both primaries and have diverged on timeline {own.timeline},"
+            " so this site cannot become a standby. Nothing was changed",
             "Save any data that exists only at this site, then rebuild the site as a standby with destroy.yml and site.yml",
         )

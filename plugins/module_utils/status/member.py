@@ -120,7 +120,7 @@ def drift(member: str, parameters: Mapping[str, Any], rows: Sequence[Mapping[str
             values.append((row["reset_val"], "ALTER SYSTEM, since reset", f"Reload or restart PostgreSQL on {member}."))
         elif name in declared:
             source = "the default" if row["configured"] is None else "Patroni's configuration"
-            values.append((in_file, source, "Run site.yml to apply the declared value."))
+            values.append((in_file, source, "Run site.yml to apply the value from the inventory."))
             # The server normalizes some string and enum values, and pending restarts have a separate rule.
             reloadable = row["context"] != "postmaster" and row["source"] in ("configuration file", "default")
             if reloadable and setting.kind not in ("string", "enum"):
@@ -138,7 +138,7 @@ def drift(member: str, parameters: Mapping[str, Any], rows: Sequence[Mapping[str
 def _tables(session: Session, where: str) -> Iterator[Finding]:
     if names := [row["name"] for row in session.inspect(UNLOGGED)]:
         found = f"unlogged tables, which are emptied on every switchover or failover: {_listed(names)}"
-        remedy = "Run ALTER TABLE ... SET LOGGED, unless the contents are disposable."
+        remedy = "Run ALTER TABLE ... SET LOGGED if the data must survive a failover."
         yield Finding("unlogged_tables", "warning", where, found, "logged tables", remedy)
     if names := [row["name"] for row in session.inspect(KEYLESS)]:
         found = f"published tables on which UPDATE and DELETE fail: {_listed(names)}"

@@ -88,7 +88,7 @@ def _hosts(hosts: Iterable[Model], certificate_days: tuple[int, int]) -> Iterato
                 "warning",
                 name,
                 f"package upgrades can restart services at any time ({'; '.join(host['restarted_by'])})",
-                "only update.yml restarts the cluster's services",
+                "no service restarts outside update.yml",
                 "Run site.yml. If the host has a custom policy-rc.d, configure it to return 101 for these services.",
             )
         for certificate in host["certificates"]:
@@ -113,7 +113,7 @@ def _programs(host: Model) -> Iterator[Finding]:
             "critical",
             host["name"],
             host["programs_error"],
-            "the installed agents can be inspected",
+            "a successful check of the installed agents",
             "Fix the reported error, then rerun check.yml.",
         )
     for program in host.get("programs", []):
@@ -173,8 +173,8 @@ def _one_authority(hosts: Iterable[Model]) -> Iterator[Finding]:
             ", ".join(open_to_clients),
             "members and clients share a CA, so etcd, Patroni and the Valkey cluster bus accept application certificates",
             "separate internal and client CAs",
-            "Run rotate_certificates.yml once for each rotate_certificates_ca step (begin, switch, finish) to add the second CA "
-            "without downtime. If tls_provider is own, put the client CA in clients-ca.crt.",
+            "To add a client CA without downtime, run rotate_certificates.yml three times, with rotate_certificates_ca set to "
+            "begin, switch and finish. With `tls_provider: own`, put the client CA in clients-ca.crt.",
         )
 
 
@@ -216,7 +216,7 @@ def _moved(model: Model) -> Iterator[Finding]:
                 "critical",
                 where,
                 f"registered at {known}",
-                f"{declared}, its cluster_address" if declared else "the cluster_address of a host",
+                f"{declared}, its cluster_address" if declared else "an inventory host's cluster_address",
                 "Run renumber.yml to move the cluster to the inventory addresses, or correct the inventory.",
             )
 
@@ -283,7 +283,7 @@ def _asked(model: Model) -> Iterator[Finding]:
                 "critical" if line["port"] == "read_write" else "warning",
                 where,
                 line["error"],
-                "a response from a server",
+                "a response from a backend server",
                 f"Check HAProxy on {line['balancer']} and its backend servers.",
             )
         elif line["port"] == "read_write" and (line["replica"] or (leader and line["member"] != leader)):

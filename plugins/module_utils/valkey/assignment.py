@@ -72,7 +72,7 @@ class Assigner:
             if node in pins:
                 raise Refusal(
                     f"Cannot drain {self._name(node)}: slots {ranges.text(pins[node])} are pinned to it",
-                    "Remove the node from either drain or pins.",
+                    "Unpin the slots, or remove the node from the drain list.",
                 )
         if not self.request.layout:
             return DesiredState(weights, pins)
@@ -109,7 +109,7 @@ class Assigner:
         if missing:
             raise Refusal(
                 f"layout leaves {ranges.count(missing)} slots unassigned: {ranges.text(missing)}",
-                "Assign all slots (0-16383), or use pins to assign a subset.",
+                "Assign all slots (0-16383), or use the pins option to assign only some of them.",
             )
 
     def _member(self, name: str) -> str:

@@ -86,7 +86,9 @@ def best_replica(view: View, servers: Mapping[str, Server], leader: Node) -> Nod
 def _leader_of(view: View, replica: Node) -> Node:
     leader = view.by_id.get(replica.primary_id or "")
     if leader is None:
-        raise Refusal(f"{replica.endpoint} is not a replica of a known primary", "Attach it with valkey_cluster.")
+        raise Refusal(
+            f"{replica.endpoint} is not a replica of a known primary", "Use valkey_cluster to assign it to a primary."
+        )
     if not leader.slots:
         raise Refusal(
             f"{replica.endpoint} replicates from {leader.endpoint}, which owns no slots",
@@ -116,8 +118,8 @@ def _check_planned(servers: Mapping[str, Server], replica: Node, leader: Node) -
     if leader.failed or leader.suspected or leader.id not in servers:
         raise Refusal(
             f"Cannot perform a planned failover: the primary {leader.endpoint} is unreachable",
-            "Wait for automatic failover, or use force mode to proceed without the primary. See its documentation for the risk of"
-            " data loss.",
+            "Wait for automatic failover, or use force mode to proceed without the primary. Force mode can cause"
+            " data loss, so read the documentation first.",
         )
     if replica.id not in servers:
         raise Refusal(f"{replica.endpoint} is unreachable", "Specify a running replica.")
@@ -132,12 +134,12 @@ def _check_planned(servers: Mapping[str, Server], replica: Node, leader: Node) -
 def _risk(mode: str, replica: Node, leader: Node, lag: int | None) -> str:
     behind = f"lag: {lag} bytes" if lag is not None else f"lag unknown because {leader.endpoint} is unreachable"
     text = (
-        f"Writes to slots {ranges.text(leader.slots)} that {leader.endpoint} acknowledged but {replica.endpoint} has not received"
-        f" will be lost ({behind})"
+        f"Writes to slots {ranges.text(leader.slots)} will be lost if they were acknowledged by {leader.endpoint}"
+        f" but not yet replicated to {replica.endpoint} ({behind})"
     )
     if mode == TAKEOVER:
         text += (
-            f". A takeover skips the election, so if {leader.endpoint} is still serving clients behind a network partition, any writes"
+            f". A takeover skips the election. If {leader.endpoint} is still serving clients behind a network partition, any writes"
             " it accepts before detecting the takeover will also be lost"
         )
     return text

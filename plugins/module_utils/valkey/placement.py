@@ -12,6 +12,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
+from ..figures import quantity
 from ..refusal import Refusal
 from .primaries import requested
 
@@ -106,27 +107,27 @@ def _standing(seat: Seat, promotions: Mapping[str, str]) -> str:
 def _check(seats: Sequence[Seat], replicas: int, number: int) -> None:
     if number < 3:
         raise Refusal(
-            f"{len(seats)} nodes with {replicas} replicas per primary support at most {number} primaries,"
+            f"{len(seats)} nodes with {quantity(replicas, 'replica')} per primary are enough for only {number} primaries,"
             " but failover requires at least 3",
             "Add nodes or reduce the number of replicas.",
         )
     hinted = sum(seat.hint == PRIMARY for seat in seats)
     if hinted > number:
         raise Refusal(
-            f"{hinted} nodes are declared as primaries, but {len(seats)} nodes with {replicas} replicas per primary support at most"
-            f" {number}",
+            f"{hinted} nodes are declared as primaries, but {len(seats)} nodes with {quantity(replicas, 'replica')} per primary"
+            f" are enough for only {number} primaries",
             "Declare fewer primaries, add nodes or reduce the number of replicas.",
         )
     if sum(seat.hint != REPLICA for seat in seats) < number:
         raise Refusal(
-            f"{number} primaries are needed, but all except {sum(seat.hint != REPLICA for seat in seats)} nodes are"
+            f"{number} primaries are needed, but only {sum(seat.hint != REPLICA for seat in seats)} nodes are eligible because the rest are"
             " declared as replicas",
             "Declare fewer nodes as replicas.",
         )
     followers = len(seats) - number
     if followers < replicas * number:
         raise Refusal(
-            f"{number} primaries with {replicas} replicas each need {number * (replicas + 1)} nodes, but only"
+            f"{number} primaries with {quantity(replicas, 'replica')} each need {number * (replicas + 1)} nodes, but only"
             f" {len(seats)} are declared",
             "Add nodes or reduce the number of replicas.",
         )
@@ -139,8 +140,8 @@ def _check_hosts(seats: Sequence[Seat], replicas: int, followers: int) -> None:
         # Every primary on this host needs replicas on other hosts, and every replica needs a primary on another host.
         if _leaders_limit(nodes, replicas, followers) < 0 or nodes == len(seats):
             raise Refusal(
-                f"{nodes} of {len(seats)} nodes are on host {host}, so {replicas} replicas per primary cannot be"
-                " placed on different hosts from their primary",
+                f"{nodes} of {len(seats)} nodes are on host {host}, so it is not possible to give each primary"
+                f" {quantity(replicas, 'replica')} on other hosts",
                 "Spread the nodes over more hosts or reduce the number of replicas.",
             )
 
@@ -385,8 +386,8 @@ class _Attachment:
         for leader, replicas in self.of.items():
             if len(replicas) < self.replicas:
                 raise Refusal(
-                    f"Primary {leader} on host {self.leaders[leader].host} can be assigned only {len(replicas)} of {self.replicas}"
-                    " replicas on other hosts",
+                    f"Primary {leader} on host {self.leaders[leader].host} needs {quantity(self.replicas, 'replica')} on other hosts,"
+                    f" but only {len(replicas)} are available",
                     "Spread the nodes over more hosts or reduce the number of replicas.",
                 )
 

@@ -187,6 +187,6 @@ def initial_primary(group: Group, *, new: bool) -> tuple[Endpoint, int]:
     if new and not group.servers:
         return group.nodes[0], 0
     raise Refusal(
-        "Too few Sentinels are running to determine the current primary",
+        "Cannot determine the current primary because too few Sentinels are running",
         "Start valkey-sentinel@holdfast on the other hosts, and run site.yml without --limit.",
     )

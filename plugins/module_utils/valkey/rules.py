@@ -7,6 +7,7 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
+from ..figures import quantity
 from ..findings import Finding, by_severity
 from . import databases, functions, ranges
 from .connection import Endpoint
@@ -198,7 +199,7 @@ class _Members(_Seen):
             if not self._declared_but_silent(node):
                 yield Finding(
                     "node_undeclared", "warning", self._name(node), f"undeclared cluster member {node}",
-                    "every member is in the inventory", "Add the node to the inventory, or declare it with state absent to remove it.",
+                    "every member is in the inventory", "Add the node to the inventory, or remove it by setting `state: absent`.",
                 )  # fmt: skip
 
     def _declared_but_silent(self, node: str) -> bool:
@@ -340,7 +341,7 @@ class _Shards(_Seen):
                     "replicas_missing",
                     "critical" if number == 0 else "warning",
                     self._name(node),
-                    f"{number} replicas",
+                    quantity(number, "replica"),
                     f"at least {self.limits.replicas}",
                     f"Recover the missing nodes. If all nodes are running, {CONVERGE.lower()}",
                 )
@@ -409,7 +410,7 @@ class _Shards(_Seen):
                     f"{kind}_holds_majority",
                     severity if avoidable else "warning",
                     f"{kind} {where}",
-                    f"{count} of {number} primaries, so its failure would cause a loss of quorum",
+                    f"{count} of {number} primaries; the cluster would lose quorum if this {kind} failed",
                     f"at most {survivable(number)}",
                     CONVERGE if avoidable else "Add a host, or use an odd number of primaries.",
                 )

@@ -196,7 +196,7 @@ class _Nodes:
                     dead[node.id] = None
                     continue
                 raise Refusal(
-                    f"{self._name(state.id)} belongs to a cluster with the undeclared node {node.endpoint} ({node.id}"
+                    f"{self._name(state.id)} belongs to a cluster that includes undeclared node {node.endpoint} ({node.id}"
                     f"{', down' if node.failed else ''}{', owns slots' if node.slots else ''})",
                     "Declare the node as present or absent. If it has failed and owns no slots, set forget_failed to remove it.",
                 )
@@ -400,7 +400,7 @@ def owners(states: Iterable[State]) -> dict[str, Ranges]:
     if double:
         raise TwoOwnersError(
             f"Slots {ranges.text(double)} have two owners",
-            "Configuration epochs normally resolve this conflict within seconds. If it persists, check that all nodes can reach each"
+            "Valkey normally resolves this conflict within seconds. If it persists, check that all nodes can reach each"
             " other's cluster bus ports, then rerun the playbook.",
         )
     return owned

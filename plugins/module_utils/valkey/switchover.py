@@ -61,7 +61,9 @@ class Switchover:
                 f"The switchover was canceled, and writes have resumed. {reason or 'Sentinel aborted the failover.'}"
             )
         if reason:
-            self.warnings.append(f"An automatic failover preempted the switchover and may have lost writes. {reason}")
+            self.warnings.append(
+                f"An automatic failover preempted the switchover, so writes may have been lost. {reason}"
+            )
         try:
             retry(lambda: self._require_routes(new), ROUTING_SECONDS)
         except Refusal as error:
@@ -95,7 +97,7 @@ class Switchover:
         group = self._observe()
         if (primary := group.require_primary()) == self._old and (group.failing_over or group.sentinel_errors):
             raise Refusal(
-                f"The outcome of the failover is unknown. Writes resume {PAUSE_SECONDS} s after they were paused",
+                f"The outcome of the failover is unknown. Writes will resume when the {PAUSE_SECONDS}-second pause expires",
                 RUNBOOK,
             )
         return primary

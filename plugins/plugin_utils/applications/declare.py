@@ -80,7 +80,7 @@ def _still_needed(absent: Iterable[str], lists: Mapping[str, list[Any]]) -> Iter
         if name in needed:
             yield Clash(
                 f"patroni_users: {name} is marked as absent, but {needed[name]} refers to it",
-                "Remove the reference or keep the user.",
+                "Remove the reference, or do not mark the user as absent.",
             )
 
 
@@ -157,7 +157,7 @@ def _join(first: DesiredState, second: DesiredState, clashes: list[Clash]) -> De
     ]
     if both:
         found = f"schema {', '.join(both)} in {first.name} is used by both {first.who} and {second.who}"
-        clashes.append(Clash(found, "Use a separate schema for each of them."))
+        clashes.append(Clash(found, "Use separate schemas."))
     return DesiredState(first.variable, _over(first.entry, second.entry), first.who)
 
 
@@ -198,7 +198,7 @@ def _against_own(desired: DesiredState, own: Entry) -> Iterator[Clash]:
     if own.get("state") == "absent":
         yield Clash(
             f"{desired.variable}: {desired.name} is marked as absent, but {desired.who} needs it",
-            "Remove the dependent declaration first.",
+            "First remove the entry that depends on it.",
         )
     if "NOLOGIN" in [str(flag).upper() for flag in own.get("flags") or ()]:
         yield Clash(

@@ -43,7 +43,7 @@ def problems(
     if unknown := [name for name in down if name not in groups["all"]]:
         yield f"Unknown host {', '.join(unknown)} in cluster_hosts_down. Choose from {', '.join(groups['all'])}"
     if set(selected) <= set(down):
-        yield "All selected hosts are in cluster_hosts_down. Remove the running hosts from that list"
+        yield "All selected hosts are in cluster_hosts_down. Remove any hosts that are back online from the list"
     if required := [name for name in select(policy.requires, groups) if name in down]:
         yield (
             f"{playbook}.yml cannot run without {', '.join(required)} (cluster_hosts_down). Start or replace the host,"

@@ -44,13 +44,13 @@ OVERVIEW = Dashboard(
         ),
         panel(
             "Long-running operations",
-            "Estimated time remaining for backups, restores and slot migrations. A rising line indicates a slowdown.",
+            "Estimated time remaining for backups, restores and slot migrations. The estimate increases if an operation slows down.",
             ('holdfast_work_left_seconds{cluster="$cluster"}', "{operation} on {host}"),
             unit="seconds",
         ),
         panel(
             "Backup age",
-            "Time since each engine's last successful backup. Engines without a backup are not shown.",
+            "Time since the last successful PostgreSQL and Valkey backups. Shown only once a backup exists.",
             (
                 'time() - (max by (engine) (holdfast_backup_last_good_timestamp_seconds{cluster="$cluster"}) > 0)',
                 "{engine}",
@@ -210,7 +210,7 @@ VALKEY = Dashboard(
         ),
         panel(
             "Slots over time",
-            "Changes indicate slot migrations or failovers.",
+            "Number of slots owned by each server. The count changes during slot migrations and failovers.",
             ('holdfast_valkey_slots{cluster="$cluster"}', "{host}:{port}"),
         ),
         panel(
@@ -265,7 +265,7 @@ ETCD = Dashboard(
         ),
         panel(
             "WAL fsync latency",
-            "99th percentile. Latency above 10 ms is likely to trigger elections.",
+            "99th percentile of WAL fsync latency. Values above 10 ms are likely to trigger leader elections.",
             (
                 "histogram_quantile(0.99, sum by (host, le) "
                 '(rate(etcd_disk_wal_fsync_duration_seconds_bucket{cluster="$cluster"}[$window])))',
@@ -289,7 +289,7 @@ BACKUPS = Dashboard(
     (
         panel(
             "Backup age",
-            "Time since each engine's last successful backup. Engines without a backup are not shown.",
+            "Time since the last successful PostgreSQL and Valkey backups. Shown only once a backup exists.",
             (
                 'time() - (max by (engine) (holdfast_backup_last_good_timestamp_seconds{cluster="$cluster"}) > 0)',
                 "{engine}",
@@ -298,7 +298,7 @@ BACKUPS = Dashboard(
         ),
         panel(
             "Time since last verification",
-            "Time since the last successful restore drill. Engines without a verified backup are not shown.",
+            "Time since the last successful restore drill. Shown only once a backup has been verified.",
             (
                 'time() - (max by (engine) (holdfast_backup_last_proved_timestamp_seconds{cluster="$cluster"}) > 0)',
                 "{engine}",
@@ -307,7 +307,7 @@ BACKUPS = Dashboard(
         ),
         panel(
             "Latest backup size",
-            "Investigate any sudden drop.",
+            "Size of the last successful backup. Investigate any sudden drop.",
             ('max by (engine) (holdfast_backup_last_good_bytes{cluster="$cluster"})', "{engine}"),
             unit="bytes",
         ),

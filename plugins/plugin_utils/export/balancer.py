@@ -104,7 +104,7 @@ def _pgbouncer(
         found[f"pgbouncer_{kind}_users"] = [name for name in names if name not in own_users.POSTGRESQL]
         lost = sorted(set(names) & own_users.POSTGRESQL - {"pgbouncer", own_users.CONSOLE})
         if lost:
-            text = f"Reserved users cannot access the PgBouncer admin console: {', '.join(lost)}."
+            text = f"These users will lose access to the PgBouncer admin console because their names are reserved: {', '.join(lost)}."
             notes.append(Note(AREA, "lost", f"pgbouncer_{kind}_users", text))
     found.update(_databases(facts["databases"], databases, ports, own))
     notes += _notes(settings, facts, own)
@@ -189,7 +189,7 @@ def _notes(settings: Mapping[str, str], facts: Mapping[str, Any], own: bool) -> 
                 AREA,
                 "lost",
                 "pgbouncer_databases",
-                f"A fixed user is configured for {', '.join(forced)}. Each client will log in as its own user instead.",
+                f"The user= override for {', '.join(forced)} will be removed. Server connections will use the client's user name.",
             )
         )
     return notes

@@ -81,7 +81,11 @@ def _line(found: _Found, words: list[str], hosts: set[str], pools: set[str], use
         _replication(found, line, words, names <= users, hosts)
     elif names & users or ("reject" in words and names == databases == {"all"}):
         if not names <= users and "reject" not in words:
-            found.note("lost", "patroni_hba", f"'{line}' includes internal users, whose rules are managed by the role.")
+            found.note(
+                "lost",
+                "patroni_hba",
+                f"'{line}' refers to internal users. The role manages the pg_hba.conf rules for these users.",
+            )
     elif databases == {"all"} and names == {"all"} and words[4:5] and words[4] in PASSWORDS:
         _application(found, words, hosts, pools)
     else:
@@ -135,7 +139,7 @@ def _application(found: _Found, words: list[str], hosts: set[str], pools: set[st
         found.note(
             "decide",
             "patroni_application_networks",
-            f"{network} is a cluster host. Remove it if only PgBouncer connects from that address.",
+            f"{network} is a cluster host. Remove the address from this list if PgBouncer is the only client on that host.",
         )
 
 

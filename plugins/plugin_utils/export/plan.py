@@ -118,7 +118,7 @@ def _cluster(named: Mapping[str, Host], patroni: Mapping[str, Host], fixed: Mapp
             usual = platform["postgresql"]
             text = (
                 f"{name} runs PostgreSQL {host.postgresql['version']}, but {host.codename} ships {usual}. "
-                "Set this variable and host_package_source."
+                "Set cluster_postgresql_version and host_package_source."
             )
             notes.append(Note("cluster", "decide", "cluster_postgresql_version", text))
         if name != host.name:
@@ -142,7 +142,7 @@ def _place(name: str, host: Host, notes: list[Note]) -> dict[str, Any]:
         found["cluster_address"] = address
     elif not address and parse_address(reached) is None and host.addresses:
         found["cluster_address"] = host.addresses[0]
-        text = f"{name} is configured by host name only, so its first interface address, {host.addresses[0]}, was used."
+        text = f"The configuration for {name} has no IP address, so the host's first address ({host.addresses[0]}) was used."
         notes.append(Note("cluster", "decide", "cluster_address", text))
     zones = {
         str(server["live"].get("availability-zone") or server["declared"].get("availability-zone") or "")
@@ -341,7 +341,7 @@ def _secrets(authentication: Mapping[str, Any], own: bool) -> list[Note]:
     if own:
         text = (
             "The cluster was deployed with this collection. Use the original inventory's cluster_secrets_dir, which contains the passwords "
-            "and the CA. Preflight fails without it."
+            "and the CA. Otherwise, the preflight checks will fail."
         )
         return [Note("cluster", "secret", "cluster_secrets_dir", text)]
     notes = []
@@ -355,7 +355,7 @@ def _secrets(authentication: Mapping[str, Any], own: bool) -> list[Note]:
             notes.append(Note("postgresql", "secret", variable, text))
     text = (
         "Member and client certificates will be issued by a new CA (tls_provider: internal) or by your CA (tls_provider: own). "
-        "Configure clients to trust it first."
+        "Configure clients to trust the issuing CA before you deploy."
     )
     notes.append(Note("cluster", "decide", "tls_provider", text))
     return notes
@@ -402,7 +402,10 @@ def _groups(
     if unused:
         notes.append(
             Note(
-                "cluster", "decide", "hosts", f"No cluster services run on {listing(unused)}, so no group was assigned."
+                "cluster",
+                "decide",
+                "hosts",
+                f"No cluster services run on {listing(unused)}, so no inventory group was assigned.",
             )
         )
     return {group: tuple(members[group]) for group in KNOWN_GROUPS if members.get(group)}, notes

@@ -152,7 +152,7 @@ def _timing(found: Mapping[str, Any], profiles: Mapping[str, Any]) -> tuple[str,
                     AREA,
                     "lost",
                     "patroni_timing",
-                    f"Patroni would override the current timing settings ({reported}), so the profile's values are used.",
+                    f"The current timing settings ({reported}) violate Patroni's limits, so the timing profile's values are used.",
                 )
             ],
         )
@@ -182,7 +182,7 @@ def _postgresql_keys(found: Mapping[str, Any]) -> tuple[dict[str, Any], list[Not
                 AREA,
                 "lost",
                 "pg_ident.conf",
-                f"The role manages this file and will remove the {len(found['pg_ident'])} existing lines.",
+                f"The role manages this file and will remove the existing entries ({len(found['pg_ident'])} found).",
             )
         )
     return kept, notes
@@ -196,7 +196,7 @@ def _of_the_moment(dynamic: Mapping[str, Any]) -> list[Note]:
                 AREA,
                 "decide",
                 "pause",
-                "Patroni is paused. The inventory does not preserve this state, and site.yml will resume Patroni (patronictl resume).",
+                "Patroni is paused. This state is not exported, so running site.yml will resume Patroni.",
             )
         )
     if dynamic.get("standby_cluster"):
@@ -332,7 +332,7 @@ def _undeclared(
     ]
     if not differing:
         return []
-    text = f"The role will change these defaults: {'; '.join(differing)}. To keep a value, set it here."
+    text = f"The role will change these defaults: {'; '.join(differing)}. To keep a current value, add it to this variable."
     return [Note(AREA, "decide", "patroni_parameters", text)]
 
 
@@ -345,5 +345,5 @@ def _undeclared_memory(leader: Host, shared: Mapping[str, Any], live: Mapping[st
     ]
     if not missing:
         return []
-    text = f"The role will replace these defaults with values tuned for the host: {'; '.join(missing)}. To keep a value, set it here."
+    text = f"The role will tune these parameters for the host: {'; '.join(missing)}. To keep a current value, add it to this variable."
     return [Note(AREA, "decide", "patroni_host_parameters", text)]

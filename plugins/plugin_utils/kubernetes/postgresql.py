@@ -101,7 +101,7 @@ def _refuse_replica(postgresql: Postgresql, users: Mapping[str, Any]) -> None:
     if not {"LOGIN", "REPLICATION"} <= set(flags):
         raise Refusal(
             f"kubernetes_bootstrap is replica, but patroni_users has no {STREAMING} user with LOGIN and REPLICATION."
-            " CloudNativePG replicates as this user, and a replica cluster inherits its users from the source",
+            " CloudNativePG uses this user for replication, so it must exist in the source cluster",
             f"Add {{name: {STREAMING}, flags: [LOGIN, REPLICATION]}} to patroni_users and run site.yml.",
         )
 
@@ -195,7 +195,7 @@ def _role(tier: Tier, user: Mapping[str, Any]) -> dict[str, Any]:
         if positive not in FLAGS:
             raise Refusal(
                 f"patroni_users: {user['name']} has the flag {flag}. "
-                f"On Kubernetes, choose from {', '.join(FLAGS)} or their NO-prefixed forms."
+                f"On Kubernetes, choose from {', '.join(FLAGS)}, optionally prefixed with NO."
             )
         role[positive.lower()] = word == positive
     if user.get("member_of"):

@@ -27,7 +27,7 @@ def chosen(tier: Tier, postgresql: Postgresql) -> Mapping[str, Any] | None:
         )
     if not fitting:
         raise Refusal(
-            "pgbackrest_repositories has no s3 or azure repository to store backups from Kubernetes",
+            "pgbackrest_repositories has no s3 or azure repository for Kubernetes backups",
             f"Add one, or set kubernetes_backup_repository={NONE} to deploy without backups.",
         )
     return fitting[name] if name else next(iter(fitting.values()))

@@ -104,7 +104,8 @@ def plan(cluster: Cluster, host: Host) -> Plan:
     candidates = [name for name in members if not cluster.hosts[name]["patroni_reporting"]]
     if members and not candidates:
         raise Refusal(
-            "patroni_reporting is true for every member, so none can be the primary", "Set it only on individual hosts."
+            "patroni_reporting is true for every member, so none can be the primary",
+            "Set it only on the reporting replicas.",
         )
     running = [name for name in candidates if name not in host["cluster_hosts_down"]]
     synchronous = 0 if asynchronous else min(int(host["patroni_synchronous_node_count"]), len(running) - 1)

@@ -44,7 +44,7 @@ def plan(cluster: Cluster, host: Host, options: Options, applications: Sequence[
     """
     if host.facts and "cluster_platform" not in host.variables:
         releases = ", ".join(host["cluster_platforms"])
-        raise Refusal(f"The release {host.facts.release!r} is not supported", f"Use one of {releases}.")
+        raise Refusal(f"OS release {host.facts.release!r} is not supported", f"Use one of {releases}.")
     settings = {role: _settings(host, role, options[role]) for role in ("cluster", *SECTIONS)}
     return {
         **settings["cluster"],

@@ -45,7 +45,7 @@ def digest(kit: Plan) -> str:
 def conflicts(kit: Plan, inventory: Plan) -> Iterator[str]:
     """Yield a message for each mismatch between a kit and the inventory's backups. Messages never include secrets."""
     if kit["cluster_name"] != inventory["cluster_name"]:
-        yield f"The kit belongs to the cluster {kit['cluster_name']}, but cluster_name is {inventory['cluster_name']}"
+        yield f"The recovery kit is for cluster {kit['cluster_name']}, but cluster_name is {inventory['cluster_name']}"
         return
     for variable in STORES:
         saved = {entry["name"]: entry for entry in kit[variable]}
@@ -55,8 +55,8 @@ def conflicts(kit: Plan, inventory: Plan) -> Iterator[str]:
     for name, value in inventory["secrets"].items():
         if value and kit["secrets"].get(name, value) != value:
             yield (
-                f"The kit's {name} differs from the file in the secrets directory. "
-                "If that file was generated after the original was lost, move it aside"
+                f"{name} in the recovery kit differs from the file in the secrets directory. "
+                "If that file was regenerated after the original was lost, move it out of the directory"
             )
 
 

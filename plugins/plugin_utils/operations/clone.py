@@ -74,7 +74,7 @@ def _target_problems(run: Run, plan: Result, inspected: list[Result]) -> Iterato
         yield "A clone cannot be a standby cluster. Remove patroni_standby_cluster."
     if protected := [one["name"] for one in inspected if one["protected"]]:
         yield (
-            f"Expected empty hosts or a clone, but found another cluster's data on {', '.join(protected)}. "
+            f"Refusing to overwrite another cluster's data on {', '.join(protected)}. "
             "Check the inventory, or remove that cluster with destroy.yml."
         )
 

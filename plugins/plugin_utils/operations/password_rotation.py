@@ -43,8 +43,8 @@ def plan(
         return [Change("delete", f"{name}.previous") for name in old], "" if old else "No rotation is in progress."
     if old:
         return [], (
-            f"No new passwords were generated because the old passwords for {', '.join(old)} are still valid. This run completes that"
-            " rotation. To start another one, run the playbook with rotate_passwords_finish=true first."
+            f"No new passwords were generated because the old passwords for {', '.join(old)} are still valid. This run resumes the previous"
+            " rotation. Finish it with rotate_passwords_finish=true before starting a new one."
         )
     # A secret without a file comes from the inventory. An existing NAME.next stays, because servers may accept it already.
     return [

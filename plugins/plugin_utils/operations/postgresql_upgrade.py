@@ -109,7 +109,7 @@ class Upgrade(Run):
         problem = (
             self.of(backup[0], "rehearsed").get("problem")
             if backup
-            else "there is no backup host to rehearse the upgrade on"
+            else "there is no backup host available for an upgrade rehearsal"
         )
         if (
             not problem
@@ -267,7 +267,9 @@ def _rollback_problem(upgrade: Upgrade, leader: str) -> str:
         remedy = "To discard these writes, use -e upgrade_accept=writes." if copied else finish
         return f"Nothing was changed. Clients are already writing to the new version, and a rollback would lose their changes. {remedy}"
     return (
-        "" if leader else f"The new version has modified the data on every host, so a rollback is impossible. {finish}"
+        ""
+        if leader
+        else f"Cannot roll back because the new PostgreSQL version has already modified the data on every host. {finish}"
     )
 
 
@@ -293,9 +295,9 @@ def _announcement(upgrade: Upgrade) -> str:
     if upgrade.method == "in_place":
         plan = upgrade.of(upgrade.primary, "plan").get("plan")
         return sentences(
-            f"The primary {upgrade.primary} will be upgraded in place {versions}, and the replicas will be rebuilt from their local files.",
-            f"Clients will wait for about {round(plan['seconds'])} s while {len(plan['moved'])} indexes are rebuilt. With"
-            " -e upgrade_way=logical, clients would wait only about 5 s, once all data has been copied."
+            f"The primary {upgrade.primary} will be upgraded in place {versions}, and the replicas will be rebuilt using their local data.",
+            f"Queries will be paused for about {round(plan['seconds'])} s while {len(plan['moved'])} indexes are rebuilt. With"
+            " -e upgrade_way=logical, the data is copied online and the pause is only about 5 s."
             if plan
             else NOT_INSTALLED,
             *(f"Without --check, this run would fail because {problem}." for problem in upgrade.unrehearsed),
@@ -303,13 +305,13 @@ def _announcement(upgrade: Upgrade) -> str:
         )
     plan, obstacles = upgrade.of(upgrade.primary, "copy_plan").get("plan") or {}, upgrade.reported("plan")
     return sentences(
-        f"The primary {upgrade.primary} will be copied {versions} by logical replication while it remains online.",
-        f"Copying {size(plan['bytes'])} takes about {math.ceil(plan['copying'] / 60)} min. Client queries are then paused for about"
-        f" {round(plan['stop'])} s. If a database's schema changes before the cutover, that database is copied again."
+        f"The primary {upgrade.primary} will be upgraded online {versions} using logical replication.",
+        f"Copying {size(plan['bytes'])} will take about {math.ceil(plan['copying'] / 60)} min. Queries will then be paused for about"
+        f" {round(plan['stop'])} s. If a database's schema changes before the cutover, that database will be copied again."
         if plan
         else NOT_INSTALLED,
         plan.get("restarts")
-        and "To set wal_level to logical, PostgreSQL is first restarted while the pools are paused.",
+        and "PostgreSQL will be restarted first to set wal_level to logical. PgBouncer will be paused during the restart.",
         plan.get("keyless")
         and f"These tables have no key, so their changes replicate more slowly: {', '.join(plan['keyless'])}.",
         obstacles and f"An in-place upgrade is not possible: {'; '.join(obstacles)}.",

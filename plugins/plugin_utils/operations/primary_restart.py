@@ -30,7 +30,7 @@ def decide(run: Run, host: str) -> dict[str, Any]:
         "hold": run.options[f"{operation}_hold"],
         "pause_timeout": run.options[f"{operation}_pause_timeout"],
         "failure": (
-            f"{leader} was not restarted, and the pools have resumed. {len(paused)} of {len(balancers)} load balancers"
-            f" ({', '.join(balancers)}) were paused. Fix the errors above, then rerun the playbook."
+            f"{leader} was not restarted. PgBouncer was paused on {len(paused)} of {len(balancers)} load balancers"
+            f" ({', '.join(balancers)}) and has been resumed. Fix the errors above, then rerun the playbook."
         ),
     }

@@ -99,7 +99,7 @@ def _hosts(waits: Sequence[Host]) -> Iterator[str]:
     for host in waits:
         if host.foreign:
             yield (
-                f"{host.name} has third-party package sources for the previous release ({', '.join(host.foreign)}). "
+                f"{host.name} has third-party APT repositories for the previous release ({', '.join(host.foreign)}). "
                 "Disable them until all hosts are upgraded"
             )
         if host.free_mib < _ROOM_MIB:

@@ -21,8 +21,8 @@ def decide(run: Run, host: str) -> dict[str, Any]:
         problem = "Every member must be updated with the new addresses. Run the playbook on the whole inventory, without --limit."
     elif taken := [new[name] for name in moving if new[name] in former.values()]:
         problem = (
-            f"{', '.join(taken)} previously belonged to another host, so the members would be unable to distinguish the two hosts."
-            " Move the hosts to unused addresses first, then to the final ones."
+            f"{', '.join(taken)} previously belonged to another host, so cluster members could mistake one host for the other."
+            " Move the hosts to unused addresses first, then to their final addresses."
         )
     return {
         "former": former[host],

@@ -47,7 +47,9 @@ def decide(run: Run, host: str) -> dict[str, Any]:
 def _announcement(run: Run, plan: Result) -> str:
     old, new = plan["previous_leader"], plan["leader"]
     return sentences(
-        f"{old} is already the leader: nothing to do." if old == new else f"Switchover from {old} to {new}.",
+        f"{old} is already the leader, so there is nothing to do."
+        if old == new
+        else f"Switchover from {old} to {new}.",
         old != new
         and not run.balancers
         and "No load balancer is running, so connections to the old leader will be dropped.",
@@ -59,12 +61,12 @@ def _failure(old: str, new: str, balancers: list[str], armed: list[str]) -> str:
     if armed == balancers:
         # Patroni may have received the request, and may still complete it.
         return (
-            f"The switchover from {old} to {new} was not confirmed, and the pools have resumed."
+            f"The switchover from {old} to {new} was not confirmed. PgBouncer has been resumed."
             f" See the error on {old} above. Run status.yml to see the current leader."
         )
     return (
-        f"{old} is still the leader, and the pools have resumed. Only {len(armed)} of {len(balancers)} load balancers were ready"
-        f" ({', '.join(balancers)}); see the errors above."
+        f"{old} is still the leader because only {len(armed)} of {len(balancers)} load balancers were ready"
+        f" ({', '.join(balancers)}). See the errors above. PgBouncer has been resumed."
         " To skip a load balancer that is down, list it in cluster_hosts_down."
     )
 

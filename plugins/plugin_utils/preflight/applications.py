@@ -57,7 +57,7 @@ def application_groups(inventory: Inventory) -> Iterator[Problem]:
                 hosts=(),
                 subject="applications" if variable == APPLICATIONS else variable,
                 found=f"the entries on {', '.join(other)} differ from those on {first.name}",
-                allowed="the same list on all hosts when applications, event stores or journals are declared",
+                allowed="the same list on all hosts (required when using applications, event stores or journals)",
                 remedy="Set the variable only in group_vars/all.",
             )
 
@@ -95,6 +95,6 @@ def application_hosts(inventory: Inventory) -> Iterator[Problem]:
                 hosts=(host.name,),
                 subject=f"group {GROUP}",
                 found=f"the host is also in {', '.join(both)}",
-                allowed="only hosts that run no cluster services, because nothing is installed on application hosts",
+                allowed="application hosts that are separate from the cluster hosts, because the collection installs nothing on them",
                 remedy=f"Remove the host from the {GROUP} group.",
             )

@@ -108,7 +108,7 @@ def entry_faults(entry: Mapping[str, Any], inventory: Inventory) -> Iterator[_Fa
         yield (
             "shared",
             "a local disk on each PostgreSQL host, so the new primary would have no backups after a failover",
-            "a file system mounted on all PostgreSQL hosts with shared: true, or a different repository type",
+            "a shared file system (shared: true) mounted on all PostgreSQL hosts, or a different repository type",
             "Use a backup host or an object store, or mount a shared file system and set shared: true.",
         )
 

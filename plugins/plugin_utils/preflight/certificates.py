@@ -23,13 +23,11 @@ def fault_of_client(name: str, hosts: Collection[str]) -> str:
     hosts lists the inventory host names.
     """
     if not _NAME.fullmatch(name):
-        return (
-            "longer than 64 characters or contains characters other than letters, digits, hyphens, underscores and dots"
-        )
+        return "longer than 64 characters or contains invalid characters"
     if name in _USERS:
         return "reserved for a system user"
     if name in hosts:
-        return "already used by a host's certificates"
+        return "already used for host certificates"
     if name.startswith(SERVICE_PREFIXES):
         return "reserved for service certificates"
     return ""
@@ -84,7 +82,7 @@ def valkey_bus(inventory: Inventory) -> Iterator[Problem]:
                 rule="valkey_bus_open",
                 hosts=(host.name,),
                 subject="valkey_client_certificates",
-                found="client certificates are required, and any client with a certificate can connect to the cluster bus",
-                allowed="false, unless host_firewall is enabled to restrict the cluster bus ports to members",
+                found="client certificates are enabled, which allows any client with a certificate to connect to the cluster bus",
+                allowed="false, unless host_firewall restricts access to the cluster bus ports",
                 remedy="Set host_firewall to true, or set valkey_client_certificates to false to use passwords over verified TLS.",
             )

@@ -23,7 +23,7 @@ def offset(before: float, after: float, first: float, elapsed: float = 0.0) -> I
     """
     low, high = first - (after - elapsed), first - before
     if low - high > _ROUNDING:
-        raise ValueError(f"The controller's clock moved backward: {before} before the call, {after} after it.")
+        raise ValueError(f"The controller's clock moved backward from {before} to {after} during the check.")
     return min(low, high), max(low, high)
 
 

@@ -83,7 +83,7 @@ def first_run(inventory: Inventory) -> Iterator[Problem]:
             hosts=(),
             subject="tls_folder",
             found=f"no CA in {seen[0].value('tls_folder')}, and some hosts were not inspected: {', '.join(unseen)}",
-            allowed="confirmation that no host has a CA before a new one is created",
+            allowed="a run that checks every host for an existing CA before creating a new one",
             remedy="Restore the cluster's secrets directory, or run the playbook without --limit.",
         )
 
@@ -99,7 +99,7 @@ def missing_secrets(inventory: Inventory) -> Iterator[Problem]:
                     hosts=(host.name,),
                     subject="cluster_secrets_dir",
                     found=f"the secret {name} is in use but missing from {host.value('cluster_secrets_dir')}",
-                    allowed="every secret that the cluster uses",
+                    allowed="a file for each secret in use",
                     remedy="Copy the file from the original controller, or restore it from a backup.",
                 )
 
@@ -115,7 +115,7 @@ def secrets_of_others(inventory: Inventory) -> Iterator[Problem]:
                 hosts=(),
                 subject="cluster_secrets_dir",
                 found=f"other users on this controller can access {folder} and read {count(len(host.exposed) - 1, 'file')}",
-                allowed="a directory and files accessible only to their owner",
+                allowed="owner-only permissions on the directory and its files",
                 remedy=f"Run `chmod -R go= {folder}`.",
                 warning=True,
             )

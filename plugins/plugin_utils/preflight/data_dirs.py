@@ -65,7 +65,7 @@ def _other_version(host: Host, probe: Probe, item: PostgresqlDir, wanted: str, v
         hosts=(host.name,),
         subject=item.path,
         found=f"PostgreSQL {item.version} data for cluster {host.value('cluster_name')}, {found}",
-        allowed=f"one version of the cluster, in {wanted}",
+        allowed=f"a single data directory for the cluster ({wanted})",
         remedy=remedy,
         warning=runs,
     )
@@ -126,7 +126,7 @@ def _foreign(host: Host, path: str, found: str, allowed: str) -> Problem:
         subject=path,
         found=found,
         allowed=allowed,
-        remedy="Inspect the data and move it elsewhere if it is unused, or choose a different name.",
+        remedy="If the data is no longer in use, move it elsewhere. Otherwise, choose a different name.",
     )
 
 
@@ -145,7 +145,7 @@ def wal_folders(inventory: Inventory) -> Iterator[Problem]:
             yield _wal_dir(
                 host,
                 declared,
-                f"an absolute path that is neither inside {data} nor one of its parents",
+                f"an absolute path that does not overlap with {data}",
                 "Choose a directory on a separate file system.",
             )
             continue

@@ -73,8 +73,8 @@ def unknown_groups(inventory: Inventory) -> Iterator[Problem]:
                 rule="unknown_group",
                 hosts=(),
                 subject=f"group {group}",
-                found=f"an unknown group containing hosts without a role: {', '.join(strangers)}",
-                allowed=f"{', '.join(KNOWN_GROUPS)}, or a group made up of their hosts",
+                found=f"an unknown group with hosts that are not in any known group: {', '.join(strangers)}",
+                allowed=f"{', '.join(KNOWN_GROUPS)}, or a custom group containing only hosts from those groups",
                 remedy=(
                     f"Move these hosts to the {meant} group" if meant else "Move these hosts to a separate inventory"
                 )

@@ -72,7 +72,7 @@ def releases(inventory: Inventory) -> Iterator[Problem]:
                 rule="os_release",
                 hosts=(host.name,),
                 subject="operating system",
-                found=f"{probe.os_name}, on which the collection has not been tested",
+                found=f"{probe.os_name}, which has not been tested with this collection",
                 allowed="Debian, or Ubuntu if host_allow_untested_os is enabled",
                 remedy="Test failover and restore on this platform."
                 if accepted
@@ -180,7 +180,7 @@ def time_synchronisation(inventory: Inventory) -> Iterator[Problem]:
 
 def _time_remedy(probe: Probe, will_be: bool) -> str:
     if probe.container:
-        return "Synchronize the clock on the container's host."
+        return "Synchronize the clock on the container host."
     if will_be:
         return "Make sure that chrony (installed by the host role) can reach its NTP servers (host_time_servers)."
     return "Set host_time_sync to true, or install chrony and make sure that it can reach its NTP servers."
@@ -343,7 +343,7 @@ def _etcd_directories(host: Host, probe: Probe) -> Iterator[Problem]:
                 host,
                 item.path,
                 f"an etcd member {owner}",
-                f"data for cluster {name} or an empty directory",
+                f"an empty directory or data for cluster {name}",
             )
 
 
@@ -358,7 +358,7 @@ def _valkey_directories(host: Host, probe: Probe) -> Iterator[Problem]:
                 host,
                 item.path,
                 "data that does not belong to any managed instance on this host",
-                "data from a managed instance or an empty directory",
+                "an empty directory or data from a managed instance",
             )
 
 
@@ -369,7 +369,7 @@ def _foreign(rule: str, host: Host, path: str, found: str, allowed: str) -> Prob
         path,
         found,
         allowed,
-        "Inspect the data and move it elsewhere if it is unused, or choose a different name.",
+        "If the data is no longer in use, move it elsewhere. Otherwise, choose a different name.",
     )
 
 

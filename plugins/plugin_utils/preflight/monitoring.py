@@ -79,7 +79,7 @@ def targets(inventory: Inventory) -> Iterator[Problem]:
                 hosts=(host.name,),
                 subject="",
                 found=f"cannot reach {name} ({address}) on port {', '.join(closed)}: {reason}",
-                allowed="all scrape targets reachable from the monitoring host",
+                allowed="connectivity from the monitoring host to all scrape targets",
                 remedy="Check routing and external firewalls between the hosts. site.yml updates the managed firewall automatically.",
                 warning=True,
             )

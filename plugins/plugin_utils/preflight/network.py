@@ -228,7 +228,7 @@ def port_clashes(inventory: Inventory) -> Iterator[Problem]:
                     hosts=(host.name,),
                     subject="valkey_instances",
                     found=f"port {port}",
-                    allowed=f"{_LOWEST_PORT} to {highest}; an instance also uses {taken}",
+                    allowed=f"a port from {_LOWEST_PORT} to {highest}, because each instance also uses {taken}",
                     remedy="Choose a port in this range, such as 7001.",
                 )
 

@@ -25,8 +25,8 @@ _OPTIONAL = {
 def sources(inventory: Inventory) -> Iterator[Problem]:
     """Reject a package source that is malformed, unreachable, or signed with the wrong key."""
     for host, probe in inventory.probed():
-        found, allowed = probe.source_error, "a source that the host can reach, signed with the configured key"
-        remedy = "Correct the source's url, suite or key."
+        found, allowed = probe.source_error, "a reachable APT repository signed with the configured key"
+        remedy = "Correct the repository URL, suite or signing key."
         try:
             package_source.content(host.value("host_package_source", "distribution"), probe.os_codename)
         except Refusal as error:
@@ -55,7 +55,7 @@ def component_versions(inventory: Inventory) -> Iterator[Problem]:
         problems = {
             name: (
                 f"{first} or later" + ("" if first == versions.OLDEST[name] else f", for PostgreSQL {major}"),
-                "Set host_package_source to a source with a newer version. Run update.yml to update installed packages.",
+                "Set host_package_source to a repository that provides a newer version. Run update.yml to update installed packages.",
             )
             for name, first in versions.too_old(found, major).items()
         }
@@ -81,7 +81,7 @@ def packages(inventory: Inventory) -> Iterator[Problem]:
         release = probe.os_name or probe.os_codename
         for item in host.unavailable:
             if item.package:
-                found = f"no such package in the package sources for {release}"
+                found = f"no such package in the APT repositories for {release}"
                 found += f" (apt-get update reported: {item.reason})" if item.reason else ""
             else:
                 found = f"packages that cannot be installed together on {release}: {item.reason}"
@@ -97,15 +97,15 @@ def packages(inventory: Inventory) -> Iterator[Problem]:
 
 def _remedy(inventory: Inventory, host: Host, package: str, reason: str) -> str:
     if reason:
-        return "Run apt-get update and apt-get --simulate install on the host, and fix its package sources."
+        return "Run apt-get update and apt-get --simulate install on the host, and fix its APT sources."
     if host.probe and re.fullmatch(r"postgresql-[^-]+", package):
         offered = [one for one in versions.POSTGRESQL_MAJORS if f"postgresql-{one}" in host.probe.candidates]
-        return f"Set host_package_source to a source that provides it (available PostgreSQL versions: {', '.join(offered) or 'none'})."
+        return f"Set host_package_source to a repository that provides it (available PostgreSQL versions: {', '.join(offered) or 'none'})."
     lists = (inventory.platform(host) or {}).get("packages", {})
     names = [name for name, listed in lists.items() if package in listed]
     if not names and package in (host.value("host_packages_extra") or []):
-        return "Correct host_packages_extra, or add a source that provides the package."
+        return "Correct host_packages_extra, or add a repository that provides the package."
     if not names and re.match(r"postgresql-\d+-", package):
-        return "Remove the extension from patroni_databases, or add a source that provides the package."
+        return "Remove the extension from patroni_databases, or add a repository that provides the package."
     first = [_OPTIONAL[name] for name in names if name in _OPTIONAL]
-    return ", ".join(["Add a source that provides the package", *first, "or use a different release."])
+    return ", ".join(["Add a repository that provides the package", *first, "or use a different release."])

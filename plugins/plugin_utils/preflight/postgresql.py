@@ -152,7 +152,7 @@ def hba_fault(line: str) -> str:
     if words[0].startswith("include"):
         return "an include directive, which cannot be validated"
     if words[0] not in _HBA_TYPES:
-        return f"the type {words[0]} is not one of {', '.join(sorted(_HBA_TYPES))}"
+        return f"unknown connection type {words[0]} (valid types: {', '.join(sorted(_HBA_TYPES))})"
     method, fault = _hba_method(words)
     return fault or _hba_lockout(words, method)
 
@@ -166,7 +166,7 @@ def _hba_method(words: list[str]) -> tuple[str, str]:
     if len(words) <= place:
         return "", f"{count(len(words), 'field')}, but at least {place + 1} are required"
     if words[place] not in _HBA_METHODS:
-        return "", f"the method {words[place]} is not one of {', '.join(sorted(_HBA_METHODS))}"
+        return "", f"unknown authentication method {words[place]} (valid methods: {', '.join(sorted(_HBA_METHODS))})"
     return words[place], ""
 
 
@@ -210,7 +210,7 @@ def pool_sizes(inventory: Inventory) -> Iterator[Problem]:
             rule="pool_size",
             hosts=tuple(pools),
             subject="pgbouncer_max_database_connections",
-            found=f"{largest} possible connections to a single database from {count(len(pools), 'balancer')}"
+            found=f"up to {largest} connections to a single database from {count(len(pools), 'balancer')}"
             + _sessions(balancers),
             allowed=f"at most {free} ({what})",
             remedy="Lower this limit, pgbouncer_session_max_connections or the pool sizes, or raise patroni_max_connections.",
@@ -220,7 +220,7 @@ def pool_sizes(inventory: Inventory) -> Iterator[Problem]:
             rule="pool_sizes",
             hosts=tuple(pools),
             subject="pgbouncer_max_database_connections",
-            found=f"{everything} possible connections across the pools of all declared databases",
+            found=f"up to {everything} connections across the pools of all declared databases",
             allowed=f"at most {free} if all pools are busy at the same time ({what})",
             remedy="Lower this limit or the pool sizes, or raise patroni_max_connections.",
             warning=True,

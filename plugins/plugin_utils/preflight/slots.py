@@ -38,7 +38,7 @@ def _problems(host: Host, member_slots: list[str]) -> Iterator[tuple[str, str, s
             yield f"the name {name} is already used by a member or another slot", "unique names", "Rename the slot."
         taken.add(name)
         if slot in present and slot.get("database") not in databases:
-            found = f"the slot {name} in the undeclared database {slot.get('database', '(none)')}"
+            found = f"slot {name} refers to undeclared database {slot.get('database', '(none)')}"
             yield (
                 found,
                 ", ".join(databases) or "a declared database",

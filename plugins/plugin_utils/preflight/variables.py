@@ -94,7 +94,7 @@ def unknown_variables(inventory: Inventory) -> Iterator[Problem]:
                     subject=name,
                     found="an obsolete variable from an earlier release",
                     allowed=FORMER[name],
-                    remedy="Remove the old variable, and set its replacements if you need non-default values.",
+                    remedy="Remove the old variable. To override the defaults, use the new variables instead.",
                 )
             elif name in collection.fixed:
                 yield Problem(
@@ -134,7 +134,7 @@ def _misspelt_prefix(host: Host, name: str, inventory: Inventory) -> Iterator[Pr
             hosts=(host.name,),
             subject=name,
             found=f"a possible misspelling of {meant}",
-            allowed="a role variable, or a name that does not resemble one",
+            allowed="a role variable, or a custom variable with a clearly different name",
             remedy=f"Rename it to {meant}, or list it in preflight_extra_variables if it is a custom variable.",
             warning=True,
         )

@@ -154,10 +154,10 @@ def difference_of_use(leaf: Leaf, desired: DesiredState, exact: bool) -> str:
     names, addresses = split_names(desired.names)
     missing = sorted((names - found_names) | (addresses - found_addresses))
     if missing:
-        return f"is missing the names {', '.join(missing)}"
+        return f"is missing subject alternative names: {', '.join(missing)}"
     extra = sorted((found_names - names) | (found_addresses - addresses))
     if exact and extra:
-        return f"contains the unexpected names {', '.join(extra)}"
+        return f"has unexpected subject alternative names: {', '.join(extra)}"
     found_usages = _usages_of(leaf.certificate)
     lacking = [usage for usage in desired.usages if _usage(usage) not in found_usages]
     if lacking:

@@ -264,7 +264,7 @@ def refuse_other_authorities(folder: str, keys: str) -> None:
             ]
         )
     if here != there:
-        raise Refusals([f"The CAs in {folder} do not match those in tls_keys_folder. Copy {keys}/*ca.crt there."])
+        raise Refusals([f"The CAs in {folder} do not match those in tls_keys_folder. Copy {keys}/*ca.crt to {folder}."])
 
 
 def _der(base: str, leaf: Leaf, _authority: Authority) -> dict[str, bytes | None]:

@@ -212,7 +212,7 @@ def parser() -> argparse.ArgumentParser:
     everything.add_argument("--engines", default="postgresql,logical,valkey")
     everything.add_argument("--upload", action="store_true", help="also upload the backups to the off-site targets")
     everything.add_argument(
-        "--expire-protected", action="store_true", help="also expire the last usable backup of an earlier cluster"
+        "--expire-protected", action="store_true", help="also expire the last usable backup of a previous cluster"
     )
     add("status", status)
     add("catalogue", catalogue).add_argument("--deep", action="store_true", help="verify file checksums")
@@ -223,7 +223,9 @@ def parser() -> argparse.ArgumentParser:
     copy = add("fetch", fetch)
     for name in ("target", "engine", "label"):
         copy.add_argument(name)
-    copy.add_argument("--trust", action="store_true", help="accept an unencrypted copy with a missing or invalid HMAC")
+    copy.add_argument(
+        "--trust", action="store_true", help="accept an unencrypted backup with a missing or invalid HMAC"
+    )
     export = add("events-export", events_export)
     export.add_argument("--set", default="", help="backup set ID shared across engines")
     for command in (export, add("events-import", events_import)):

@@ -13,7 +13,7 @@ argument_specs:
     options:
       backup_jobs:
         description:
-          - Backup jobs to schedule, in the format of M(holdfast.persistence.backup_schedule). Each host skips any job types that it cannot run.
+          - Backup jobs to schedule, in the format accepted by M(holdfast.persistence.backup_schedule). Each host skips any job types that it cannot run.
           - Defaults to a full physical backup on Sundays, a differential backup on all other days, and a restore drill on Saturdays. Daily jobs
             dump all databases and roles, back up Valkey and prune old backups. If O(backup_offsite) is set, the default schedule also includes uploads.
           - C(pgbackrest) jobs accept the options C(type) (full, diff, incr) and C(repositories) (names from C(pgbackrest_repositories)).
@@ -41,7 +41,7 @@ argument_specs:
             required: true
           where:
             description:
-              - Whether the job always runs on this host, or only while Patroni reports this host as the current primary or the first replica. Defaults to
+              - Controls whether the job runs on this host unconditionally, or only when the host is the Patroni primary or the first replica. Defaults to
                 V(here).
             type: str
             choices: [here, primary, replica]
@@ -49,10 +49,10 @@ argument_specs:
             description: Maximum random start delay, in seconds. Defaults to 300.
             type: int
           persistent:
-            description: Whether to catch up on a missed run. Defaults to V(true).
+            description: Whether to run the job as soon as possible if a scheduled run was missed. Defaults to V(true).
             type: bool
           nice:
-            description: Nice value, as a number from -20 to 19. Defaults to 10.
+            description: CPU scheduling priority (nice value), from -20 to 19. Defaults to 10.
             type: int
           io_class:
             description: I/O scheduling class. Defaults to V(best-effort).
@@ -81,7 +81,7 @@ argument_specs:
         description:
           - Local retention policy per engine (C(logical), C(valkey), C(events)). Each policy is a dictionary with the rules C(count), C(days),
             C(daily), C(weekly), C(monthly) and C(yearly). A backup is kept if any rule matches it.
-          - The latest successful backup, the latest verified backup, and any backup not superseded by a newer successful one are always kept. If no
+          - The latest successful backup, the latest verified backup, and any backups newer than the latest successful one are always kept. If no
             rule is set, nothing is deleted.
           - pgBackRest retention is configured separately for each repository.
         type: dict
@@ -117,7 +117,7 @@ argument_specs:
             description: Host name or URL of the object store. C(http://) is accepted only for the local host. Defaults to the provider's endpoint.
             type: str
           port:
-            description: Port of the object store. Defaults to the HTTPS port.
+            description: Object store port. Defaults to the HTTPS port.
             type: int
           region:
             description: Region (V(s3)).
@@ -146,7 +146,7 @@ argument_specs:
           encrypt:
             description:
               - Whether to encrypt file names and contents before uploading. Defaults to V(true).
-              - Unencrypted copies are authenticated with an HMAC that uses the C(offsite_<name>) secret, so forged copies are rejected.
+              - If encryption is disabled, backups are signed with an HMAC to detect tampering. The HMAC uses the C(offsite_<name>) secret.
             type: bool
           crypt_password:
             description: Encryption password. Defaults to the generated secret C(offsite_<name>). Never change this password, and keep a
@@ -155,18 +155,18 @@ argument_specs:
             no_log: true
           locked:
             description:
-              - Whether the bucket uses versioning and object lock to retain deleted or overwritten objects (docs/backup.md). If this is not enabled, preflight
-                issues a warning.
+              - Whether the bucket uses versioning and object lock to retain deleted or overwritten objects (docs/backup.md). Preflight issues a warning
+                unless this is V(true).
             type: bool
           rate:
             description: Maximum upload rate in bytes per second, such as V(5M). Unlimited by default.
             type: str
           verify:
-            description: Whether to verify a copy by comparing checksums or by downloading it in full. Defaults to V(checksum).
+            description: Whether uploads are verified by comparing checksums or by downloading the files again. Defaults to V(checksum).
             type: str
             choices: [checksum, content]
           retention:
-            description: Retention policy for the off-site copies, in the format of O(backup_retention). By default, all copies are kept.
+            description: Retention policy for the off-site copies, in the same format as O(backup_retention). By default, all copies are kept.
             type: dict
       backup_limits:
         description: Maximum age in hours of the latest successful backup and the latest verification, per engine. V(0) disables the check.

@@ -1,9 +1,9 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: Install the backup command and jobs
+- name: Set up holdfast-backup and the backup jobs
   when: cluster_plan.backup.enabled
   block:
-    - name: Install and configure the backup command
+    - name: Install and configure holdfast-backup
       holdfast.persistence._service:
         files:
           - {path: "{{ cluster_plan.backup.state_dir }}", owner: "{{ cluster_plan.backup.user }}"}
@@ -19,7 +19,7 @@
         writable: "{{ cluster_plan.backup.dir if cluster_plan.backup.stores_files else '' }}"
         first_backup: true
 
-    - name: Delete the obsolete backup command from an earlier release
+    - name: Delete the legacy backup executable
       holdfast.persistence._service:
         absent_paths: "{{ __backup_installed.called }}"
       when: __backup_installed.called | length > 0

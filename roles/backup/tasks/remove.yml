@@ -6,7 +6,7 @@
     jobs: []
 
 # Backups are deleted only with destroy_repositories.
-- name: remove | Delete the backup command, configuration and state
+- name: remove | Delete the holdfast-backup executable, configuration and state
   holdfast.persistence._service:
     programs: "{{ cluster_plan.backup.programs | map('combine', {'state': 'absent'}) }}"
     absent_paths: >-

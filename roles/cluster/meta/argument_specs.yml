@@ -9,7 +9,7 @@ argument_specs:
     version_added: 0.1.0
     options:
       cluster_name:
-        description: Cluster name, used as the Patroni scope, as the etcd cluster token and in paths. C(destroy.yml) requires it as confirmation.
+        description: Cluster name, used for the Patroni scope, the etcd cluster token and file paths. You must provide it to confirm C(destroy.yml).
         type: str
         default: holdfast
       cluster_address:
@@ -47,7 +47,7 @@ argument_specs:
         elements: dict
         options:
           name:
-            description: Name of the application. Its users and certificate are named after it.
+            description: Application name, also used to name the application's users and client certificate.
             type: str
             required: true
           databases:
@@ -64,14 +64,14 @@ argument_specs:
             description: Valkey permissions, in C(ACL SETUSER) syntax. Defaults to C(valkey_user_rules).
             type: str
           language:
-            description: Programming language of the application. Selects pools, certificate formats and settings that suit the language's drivers.
+            description: Programming language of the application. Determines the connection pools, certificate formats and driver settings.
             type: str
             choices: [dotnet, go, java, node, perl, php, python, ruby]
       cluster_postgresql_version:
         description:
           - PostgreSQL major version, from V(15) to V(19). It must be available from the distribution or from C(host_package_source).
           - If empty, a new cluster uses the distribution's default PostgreSQL version, and an existing cluster keeps its current version.
-          - To upgrade an existing cluster, set the new version and run C(upgrade_postgresql.yml). C(site.yml) rejects the change.
+          - To upgrade an existing cluster, set the new version and run C(upgrade_postgresql.yml). C(site.yml) does not allow version changes.
         type: str
         default: ""
       cluster_hosts_down:
@@ -161,11 +161,11 @@ argument_specs:
         type: path
         default: "{{ inventory_dir }}/.secrets"
       cluster_etcd_root_password:
-        description: Password of the etcd root user. Defaults to a password that is generated once and stored in O(cluster_secrets_dir).
+        description: Password for the etcd root user. Defaults to a password that is generated once and stored in O(cluster_secrets_dir).
         type: str
         no_log: true
       cluster_etcd_patroni_password:
-        description: Password of Patroni's etcd user. Defaults to a password that is generated once and stored in O(cluster_secrets_dir).
+        description: Password for Patroni's etcd user. Defaults to a password that is generated once and stored in O(cluster_secrets_dir).
         type: str
         no_log: true
       cluster_patroni_password:
@@ -175,58 +175,58 @@ argument_specs:
         type: str
         no_log: true
       cluster_postgresql_superuser_password:
-        description: Password of the PostgreSQL superuser C(postgres). Defaults to a password that is generated once and stored in O(cluster_secrets_dir).
+        description: Password for the PostgreSQL superuser C(postgres). Defaults to a password that is generated once and stored in O(cluster_secrets_dir).
         type: str
         no_log: true
       cluster_postgresql_replication_password:
-        description: Password of the PostgreSQL user C(replicator). Defaults to a password that is generated once and stored in O(cluster_secrets_dir).
+        description: Password for the PostgreSQL user C(replicator). Defaults to a password that is generated once and stored in O(cluster_secrets_dir).
         type: str
         no_log: true
       cluster_postgresql_rewind_password:
-        description: Password of the PostgreSQL user C(rewinder). Defaults to a password that is generated once and stored in O(cluster_secrets_dir).
+        description: Password for the PostgreSQL user C(rewinder). Defaults to a password that is generated once and stored in O(cluster_secrets_dir).
         type: str
         no_log: true
       cluster_postgresql_dump_password:
         description:
-          - Password of the PostgreSQL user C(dumper), which has read access to all data for backups.
+          - Password for the PostgreSQL user C(dumper), which has read access to all data for backups.
           - Defaults to a password that is generated once and stored in O(cluster_secrets_dir).
         type: str
         no_log: true
       cluster_pgbouncer_password:
         description:
-          - Password of the PostgreSQL user C(pgbouncer), which runs the authentication query.
+          - Password for the PostgreSQL user C(pgbouncer), which runs the authentication query.
           - Defaults to a password that is generated once and stored in O(cluster_secrets_dir).
         type: str
         no_log: true
       cluster_pgbouncer_console_password:
         description:
-          - Password of the PgBouncer user C(pgbouncer_console), used to pause and reconnect the pools. This user does not exist in PostgreSQL.
+          - Password for the PgBouncer user C(pgbouncer_console), used to pause and reconnect the pools. This user does not exist in PostgreSQL.
           - Defaults to a password that is generated once and stored in O(cluster_secrets_dir).
         type: str
         no_log: true
       cluster_valkey_admin_password:
-        description: Password of the Valkey user C(admin). Defaults to a password that is generated once and stored in O(cluster_secrets_dir).
+        description: Password for the Valkey user C(admin). Defaults to a password that is generated once and stored in O(cluster_secrets_dir).
         type: str
         no_log: true
       cluster_valkey_replication_password:
-        description: Password of the Valkey user C(replication). Defaults to a password that is generated once and stored in O(cluster_secrets_dir).
+        description: Password for the Valkey user C(replication). Defaults to a password that is generated once and stored in O(cluster_secrets_dir).
         type: str
         no_log: true
       cluster_valkey_backup_password:
         description:
-          - Password of the Valkey user C(backup), which can copy all data and pause writes during a backup.
+          - Password for the Valkey user C(backup), which can copy all data and pause writes during a backup.
           - Defaults to a password that is generated once and stored in O(cluster_secrets_dir).
         type: str
         no_log: true
       cluster_valkey_monitor_password:
         description:
-          - Password of the Valkey user C(monitor), used by the exporters to read statistics.
+          - Password for the Valkey user C(monitor), used by the exporters to read statistics.
           - Defaults to a password that is generated once and stored in O(cluster_secrets_dir).
         type: str
         no_log: true
       cluster_valkey_watcher_password:
         description:
-          - Password of the Valkey user C(watcher), used by C(holdfast-metrics) to check cluster health.
+          - Password for the Valkey user C(watcher), used by C(holdfast-metrics) to check cluster health.
           - Defaults to a password that is generated once and stored in O(cluster_secrets_dir).
         type: str
         no_log: true

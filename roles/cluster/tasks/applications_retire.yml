@@ -11,7 +11,7 @@
     ansible_become: false
   run_once: true
 
-- name: applications_retire | Update the record of application users and certificates
+- name: applications_retire | Update the saved list of application users and certificates
   ansible.builtin.lineinfile:
     path: "{{ cluster_plan.applications.record }}"
     line: "{{ item }}"

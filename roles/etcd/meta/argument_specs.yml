@@ -5,7 +5,7 @@ argument_specs:
     short_description: Deploy etcd as Patroni's distributed configuration store
     description:
       - Runs an etcd member on every host in the C(etcd) group, with mutual TLS for peers and clients, per-user key permissions, and automatic compaction.
-      - Members start together during the initial bootstrap. After that, they are restarted one at a time, and only if all other members are healthy.
+      - The initial bootstrap starts all members in parallel. Later runs restart one member at a time, and only if all other members are healthy.
         A member with existing data is never bootstrapped again.
       - A new member, or one that has lost its data, joins the running cluster as a learner and is promoted once it has caught up.
     author: The holdfast.persistence authors (@holdfast)
@@ -18,7 +18,7 @@ argument_specs:
       etcd_data_dir:
         type: path
         default: "/var/lib/etcd/{{ cluster_name }}"
-        description: Data directory of the member. The parent directory must exist.
+        description: Path to the etcd data directory. The parent directory must exist.
       etcd_quota_mebibytes:
         type: int
         default: 2048
@@ -46,7 +46,7 @@ argument_specs:
       etcd_extra_environment:
         type: dict
         default: {}
-        description: Additional C(ETCD_…) environment variables. They are written after the role's settings.
+        description: Additional C(ETCD_…) environment variables, appended to those that the role sets.
       etcd_restart_patience:
         type: int
         default: 30
@@ -73,7 +73,7 @@ argument_specs:
           password:
             type: str
             required: true
-            description: Password of the user.
+            description: The user's password.
           permissions:
             type: list
             elements: dict

@@ -19,7 +19,7 @@
         data_dir: "{{ cluster_plan.etcd.data_dir }}"
       register: __etcd_joined
 
-    - name: join_member | Write the join configuration
+    - name: join_member | Write the temporary configuration for joining the cluster
       holdfast.persistence._service:
         files:
           - path: "{{ __etcd_join }}"
@@ -41,6 +41,6 @@
       holdfast.persistence.etcd_member:
         state: voting
 
-    - name: join_member | Delete the join configuration
+    - name: join_member | Delete the temporary configuration
       holdfast.persistence._service:
         absent_paths: ["{{ __etcd_join }}"]

@@ -40,7 +40,7 @@
     - name: update_member | Report the failure
       ansible.builtin.fail:
         msg: >-
-          The update stopped at etcd member {{ inventory_hostname }} ({{ ansible_failed_task.name }}):
+          The update failed on etcd member {{ inventory_hostname }} ({{ ansible_failed_task.name }}):
           {{ ansible_failed_result.findings | default([]) | map(attribute='found') | join('; ')
              or ansible_failed_result.msg | default('failed') | trim('.') }}.
           The remaining members were not changed. Repair this member (see journalctl -u etcd), then rerun update.yml to resume.

@@ -22,8 +22,9 @@ argument_specs:
       haproxy_max_connections:
         description:
           - Maximum number of connections per PostgreSQL frontend. Additional connections wait in the kernel queue.
-          - The global limit covers all frontends combined, so a busy frontend cannot cause the virtual IP health check to fail.
-          - HAProxy needs six times this many file descriptors, plus 1200. If the hard limit is lower, HAProxy accepts fewer connections in total.
+          - HAProxy's global connection limit is sized for all frontends at full load, with headroom for health checks.
+          - HAProxy needs C(6 * haproxy_max_connections + 1200) file descriptors. If the hard limit on open files is lower, HAProxy accepts fewer
+            connections in total.
         type: int
         default: 4000
       haproxy_source_max_connections:
@@ -58,13 +59,14 @@ argument_specs:
         default: true
       haproxy_synchronous_check:
         description:
-          - Patroni health check endpoint for port 5002. Use C(/quorum) for quorum commit, which includes all synchronous candidates, or C(/sync) for
+          - Patroni health check endpoint for port 5002. Use C(/quorum) for quorum commit (matches all quorum standbys) or C(/sync) for
             regular synchronous replication. If empty, the endpoint is derived from C(patroni_synchronous_mode).
         type: str
         default: ""
       haproxy_hard_stop_after:
         description:
-          - Number of seconds after a reload before the old process exits and closes its remaining sessions. The old process does not run health checks.
+          - Grace period for the old HAProxy process after a reload, in seconds. During this period, the process serves existing sessions but does not run
+            health checks. Any remaining sessions are then closed.
         type: int
         default: 1800
       haproxy_log_level:
@@ -98,8 +100,8 @@ argument_specs:
         default: 0.5
       haproxy_vip_check_ttl:
         description:
-          - Whether keepalived drops advertisements with a TTL below 255, which indicates that they crossed a router.
+          - Whether keepalived drops VRRP advertisements that have passed through a router (TTL below 255).
           - Defaults to V(true) if the virtual IP is an IPv4 address and all load balancers are in its subnet.
           - Set this to V(false) if traffic within the subnet is routed. Otherwise, every load balancer claims the virtual IP.
-          - Not supported with IPv6, because keepalived then uses the system's hop limit.
+          - Not supported with IPv6, because keepalived sends IPv6 advertisements with the system's default hop limit.
         type: bool

@@ -69,7 +69,7 @@ argument_specs:
         type: int
         default: 0
         description:
-          - Maximum size of the systemd journal, which includes the PostgreSQL log, in MiB. Older entries are deleted.
+          - Maximum size of the systemd journal (including the PostgreSQL log), in MiB. When the limit is reached, the oldest entries are deleted.
           - V(0) leaves the journald configuration unchanged. The journald default is 10% of the file system, up to 4 GiB.
       host_time_sync:
         type: bool
@@ -85,10 +85,11 @@ argument_specs:
         choices: [auto, closed, open]
         default: auto
         description:
-          - Whether a dedicated nftables table restricts the internal ports (etcd, Patroni, pgBackRest, Valkey cluster bus) to cluster hosts, and VRRP
-            to the load balancers. Other ports are not affected.
-          - Hosts in the C(application) and C(standalone) groups are not cluster hosts. Only the C(valkey) group can access the Valkey cluster bus.
-          - V(auto) closes the ports on a fresh installation and keeps them closed. To close them on an existing cluster, set V(closed) explicitly, even if
+          - Whether to allow only cluster hosts to access the internal ports (etcd, Patroni, pgBackRest, Valkey cluster bus) and accept VRRP traffic only
+            from the load balancers. The rules use a dedicated nftables table and do not affect other ports.
+          - Hosts in the C(application) and C(standalone) groups are not granted access. The Valkey cluster bus is further restricted to the C(valkey) group.
+          - V(auto) restricts access on new clusters and preserves the restriction on later runs. To restrict access on an existing cluster, set V(closed)
+            explicitly, even if
             O(host_firewall) was previously enabled.
           - Use O(host_firewall_open) to allow access from other hosts.
       host_firewall:
@@ -108,12 +109,12 @@ argument_specs:
         default: [0.0.0.0/0, "::/0"]
         description:
           - Networks, in CIDR notation, that are allowed to connect to O(host_firewall_management_ports).
-          - The role fails if the list does not cover the source address of Ansible's SSH connection.
+          - The role fails if Ansible's SSH connection originates outside these networks.
       host_firewall_management_ports:
         type: list
         elements: int
         default: [22]
-        description: TCP ports used to manage the host. C(ansible_port) is always included.
+        description: TCP ports for administrative access, such as SSH. C(ansible_port) is always included.
       host_firewall_open:
         type: list
         elements: dict

@@ -65,11 +65,11 @@
 
 - name: Report firewall rule drift
   ansible.builtin.debug:
-    msg: Would reload the firewall rules
+    msg: The firewall rules would be reloaded.
   changed_when: true
   when: cluster_plan.host.rules_drifted and ansible_check_mode
 
-- name: Load or delete the firewall rules
+- name: Apply or remove the firewall rules
   ansible.builtin.include_tasks: firewall.yml
   when: >-
     (__host_configured.deferred | length > 0 or cluster_plan.host.rules_drifted) and not ansible_check_mode

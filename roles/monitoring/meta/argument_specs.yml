@@ -75,18 +75,19 @@ argument_specs:
       monitoring_watchdog_url:
         description:
           - URL of a dead man's switch service, which receives the C(Watchdog) alert every five minutes and notifies you if the alert stops arriving.
-          - Without such a service, a failure of the monitoring host goes undetected.
+          - If no URL is set, a failure of the monitoring host goes undetected.
         type: str
         default: ""
       monitoring_export_dir:
         description:
-          - Directory on the controller in which to write the scrape configuration, alerting rules, CA certificate and client certificate for an
-            external Prometheus server. An empty string disables the export.
+          - Output directory on the controller for the scrape configuration, alerting rules, CA certificate and client certificate needed by an external
+            Prometheus server. An empty string disables the export.
         type: path
         default: ""
       monitoring_scrapers:
         description:
-          - Addresses or networks of external Prometheus servers. O(holdfast.persistence.host#role:main:host_firewall) allows them to access the metrics ports.
+          - Addresses or networks of external Prometheus servers. If O(holdfast.persistence.host#role:main:host_firewall) is enabled, the metrics ports are
+            opened to these addresses.
         type: list
         elements: str
         default: []

@@ -63,16 +63,17 @@ argument_specs:
         default: true
       patroni_follow:
         description:
-          - Whether to run an agent on each host that repoints the local replica as soon as another member acquires the leader lock. Without the agent, Patroni
-            takes up to two seconds longer, during which synchronous commits are blocked.
-          - On the leader, the agent writes a WAL record whenever a replica connects, because a former primary may be waiting for new WAL.
+          - Whether to run an agent on each host that repoints the local replica as soon as another member acquires the leader lock. Without the agent,
+            synchronous commits can be blocked for up to two more seconds after a failover.
+          - On the leader, the agent also writes a WAL record whenever a replica connects. Otherwise, a former primary that rejoins an idle cluster might
+            not accept connections until the next write.
         type: bool
         default: true
       patroni_guard:
         description:
-          - Whether to run the guard agent on each host. The guard triggers a failover on faults that Patroni does not detect, namely a postmaster
-            that stops accepting connections, or a data or WAL file system that is full, read-only or stalled.
-          - The guard acts only if another member can take over. It never acts on more than one host at a time.
+          - Whether to run the guard agent on each host. The guard triggers a failover if the postmaster stops accepting connections, or if the data or WAL
+            file system is full, read-only or unresponsive. Patroni does not detect these faults.
+          - The guard agent triggers a failover only if another member can take over, and never stops more than one member at a time.
         type: bool
         default: true
       patroni_guard_interval:
@@ -80,15 +81,15 @@ argument_specs:
         type: float
         default: 1
       patroni_guard_timeout:
-        description: Timeout for the guard's PostgreSQL connection check, in seconds.
+        description: Timeout for the guard agent's PostgreSQL connection check, in seconds.
         type: float
         default: 3
       patroni_guard_disk_timeout:
-        description: Timeout for the guard's disk check (a small synchronous write), in seconds.
+        description: Timeout for the guard agent's disk check (a small synchronous write), in seconds.
         type: float
         default: 5
       patroni_guard_failures:
-        description: Number of consecutive failures of the same check before the guard acts.
+        description: Number of consecutive times a health check must fail before the host is considered unhealthy.
         type: int
         default: 3
       patroni_guard_minimum_free:
@@ -97,7 +98,7 @@ argument_specs:
         default: 32
       patroni_guard_minimum_memory:
         description:
-          - Available memory threshold, in MiB, below which the guard terminates the PostgreSQL session that uses the most memory.
+          - Minimum available memory, in MiB. Below this threshold, the guard agent terminates the PostgreSQL session that uses the most memory.
           - The threshold is capped at a tenth of the host's memory. V(0) disables the check.
         type: int
         default: 1024
@@ -107,22 +108,22 @@ argument_specs:
         default: 8
       patroni_guard_rest:
         description:
-          - Number of seconds for which all checks must pass before a member stopped by the guard rejoins the cluster.
-          - The delay doubles each time the member is stopped within an hour.
+          - Delay, in seconds, before a member stopped by the guard agent rejoins the cluster. All health checks must pass throughout this period.
+          - If the member is stopped repeatedly within an hour, the delay doubles each time.
         type: float
         default: 30
       patroni_fencing_command:
         description:
           - Command and arguments that power off a host through IPMI, Redfish or a switched PDU. V({host}) is replaced with the member name and
             V({address}) with its address. The command runs as root and must exit with 0 only after confirming that the power is off.
-          - If the primary's host stops responding entirely, another member runs the command. On success, the leader lock is released so that a
+          - If the primary's host becomes unreachable, another member runs the fencing command. If the command succeeds, the leader lock is released so that a
             replica can be promoted within seconds.
           - An empty list disables fencing. Without fencing, failover after a host failure must wait for the leader lock to expire (C(ttl)).
         type: list
         elements: str
         default: []
       patroni_fencing_silence:
-        description: Number of seconds that the primary's host must be unresponsive before it is fenced. The minimum is 1.
+        description: Number of seconds to wait before fencing an unresponsive primary host. The minimum is 1.
         type: float
         default: 2
       patroni_fencing_timeout:
@@ -281,7 +282,7 @@ argument_specs:
             type: str
             choices: [present, absent]
           password:
-            description: Password of the user. Defaults to the generated secret C(postgresql_user_<name>).
+            description: The user's password. Defaults to the generated secret C(postgresql_user_<name>).
             type: str
             no_log: true
           flags:
@@ -326,7 +327,8 @@ argument_specs:
             type: str
           users:
             description:
-              - Users allowed to connect in addition to the owner, members of the owner role, and the users in O(patroni_databases[].access).
+              - Additional users allowed to connect to the database. The owner, members of the owner role, and the users in O(patroni_databases[].access)
+                are always allowed.
               - Removing a user from the list revokes access. Nonexistent users are ignored.
             type: list
             elements: str
@@ -425,14 +427,14 @@ argument_specs:
       patroni_event_stores:
         description:
           - Marten event stores. A schema and least-privilege users are created for each store.
-          - The users are C(NAME), which appends and reads events, C(NAME_export), C(NAME_import), and the owner described under
-            O(patroni_event_stores[].auto_create).
+          - The application appends and reads events as the user C(NAME). Exports use C(NAME_export) and imports use C(NAME_import). For table ownership,
+            see O(patroni_event_stores[].auto_create).
         type: list
         elements: dict
         default: []
         options:
           name:
-            description: Application name. It may be the same as the name of an entry in C(applications).
+            description: Application name. You can reuse a name from C(applications).
             type: str
             required: true
           database:
@@ -465,14 +467,14 @@ argument_specs:
             default: false
       patroni_akka:
         description:
-          - Akka.NET journals (Akka.Persistence.Sql). Schemas and users are created for each journal, as for O(patroni_event_stores).
+          - Akka.NET journals (Akka.Persistence.Sql). Schemas and users are created for each journal in the same way as for O(patroni_event_stores).
           - C(endpoints.yml) generates the actor system configuration, including cluster discovery.
         type: list
         elements: dict
         default: []
         options:
           name:
-            description: Application name. It may be the same as the name of an entry in C(applications).
+            description: Application name. You can reuse a name from C(applications).
             type: str
             required: true
           database:
@@ -524,6 +526,7 @@ argument_specs:
         choices: [DEBUG, INFO, WARNING, ERROR]
         default: INFO
       patroni_start_timeout:
-        description: Maximum number of seconds to wait for a member to be running or streaming. Cloning a large primary may require a higher value.
+        description: >-
+          Maximum number of seconds to wait for a member to reach the C(running) or C(streaming) state. Cloning a large primary may require a higher value.
         type: int
         default: 300

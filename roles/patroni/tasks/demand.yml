@@ -49,7 +49,7 @@
 - name: demand | Enforce per-user certificates and the Patroni REST API password
   when: "'postgresql' in group_names and __patroni_unready | length == 0"
   block:
-    - name: demand | Resolve the inventory with the stricter rules
+    - name: demand | Recompute the settings with strict authentication enabled
       holdfast.persistence._resolve:
         variables: {__patroni_strict: true}
       register: __patroni_resolved

@@ -46,10 +46,10 @@
       'replica': __patroni_cluster.leader != inventory_hostname or __patroni_cluster.standby}
     fail_msg: >-
       PostgreSQL on {{ inventory_hostname }} reports {{ __patroni_objects.server }}. Expected cluster {{ cluster_plan.name }},
-      version {{ cluster_plan.platform.postgresql.version }}, TLS on, and {{ __patroni_cluster.leader }} as the only leader.
+      version {{ cluster_plan.platform.postgresql.version }}, TLS enabled, and {{ __patroni_cluster.leader }} as the only leader.
       See `patronictl -c /etc/patroni/config.yml list`. If a failover occurred, rerun the playbook.
     quiet: true
 
-- name: objects | Terminate the sessions of locked users and remove absent users
+- name: objects | Terminate the sessions of locked users and drop users marked as absent
   ansible.builtin.include_tasks: retire.yml
   when: (cluster_plan.patroni.locked_users + cluster_plan.patroni.absent_users) | length > 0

@@ -17,7 +17,7 @@
         wait: "{{ cluster_plan.patroni.start_timeout }}"
       when: __patroni_cluster.leader != inventory_hostname and __patroni_data.state != 'empty'
 
-- name: reinitialize | Delete the missed-restore marker
+- name: reinitialize | Clear the member's pending reinitialization flag
   ansible.builtin.file:
     path: "{{ cluster_plan.secrets_dir }}/missed-restore/{{ inventory_hostname }}"
     state: absent

@@ -21,7 +21,7 @@
       when: __patroni_cluster.leader != inventory_hostname
 
     # A user created later with the same name must not inherit the old password.
-    - name: retire | Delete the generated passwords of absent users
+    - name: retire | Delete the generated passwords of dropped users
       ansible.builtin.file:
         path: "{{ cluster_plan.secrets_dir }}/postgresql_user_{{ item | join }}"
         state: absent

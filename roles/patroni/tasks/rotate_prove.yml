@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 # This check fails if a disconnected replica cannot reconnect with the new password.
-- name: rotate_prove | Log in as rewinder and verify that all replicas are streaming
+- name: rotate_prove | Test the pg_rewind user's login and verify that all replicas are streaming
   holdfast.persistence.postgresql_replication_check:
     members: "{{ cluster_plan.patroni.replication_check.members }}"
     patroni_urls: "{{ cluster_plan.patroni.urls }}"

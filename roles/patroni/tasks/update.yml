@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: update | Check for package updates and outdated processes
+- name: update | Check for package updates and processes that need a restart
   holdfast.persistence._package_status:
     programs:
       - {name: patroni.service, packages: "{{ cluster_plan.patroni.packages }}"}

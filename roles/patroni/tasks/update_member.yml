@@ -55,6 +55,6 @@
     - name: update_member | Report the failure
       ansible.builtin.fail:
         msg: >-
-          The update stopped at {{ inventory_hostname }} ({{ ansible_failed_task.name }}): {{ ansible_failed_result.msg | default('The task failed.') }}
+          The update failed on {{ inventory_hostname }} ({{ ansible_failed_task.name }}): {{ ansible_failed_result.msg | default('The task failed.') }}
           {{ __patroni_why.errors | default([]) | join(' ') }}
           The remaining members were not changed. Repair this member, then rerun update.yml to resume.

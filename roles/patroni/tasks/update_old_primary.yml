@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 # Runs after the switchover.
-- name: update_old_primary | Update the former primary as a replica
+- name: update_old_primary | Update the former primary after the switchover
   ansible.builtin.include_tasks: update_member.yml
   loop: "{{ __patroni_update_steps | selectattr('leads') }}"
   loop_control:

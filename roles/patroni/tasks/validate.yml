@@ -12,7 +12,8 @@
   ansible.builtin.assert:
     that: cluster_plan.patroni.standby_cluster.host is defined
     fail_msg: >-
-      patroni_standby_cluster is missing the host setting (found {{ cluster_plan.patroni.standby_cluster.keys() | join(', ') }}). Set host to the other
+      patroni_standby_cluster is missing the required key 'host' (keys found: {{ cluster_plan.patroni.standby_cluster.keys() | join(', ') }}). Set host to
+      the other
       site's primary, or remove the variable from the inventory. Nothing was changed.
     quiet: true
   when: cluster_plan.patroni.standby_cluster | length > 0
@@ -33,7 +34,7 @@
       - cluster_plan.patroni.fencing_silence | float >= 1
     fail_msg: >-
       Invalid fencing settings: patroni_fencing_command starts with '{{ cluster_plan.patroni.fencing_program }}' and patroni_fencing_silence is
-      {{ cluster_plan.patroni.fencing_silence }}. The command must be the absolute path of an executable on {{ inventory_hostname }}, and
+      {{ cluster_plan.patroni.fencing_silence }}. The executable must exist on {{ inventory_hostname }} and be given as an absolute path.
       patroni_fencing_silence must be at least 1 second. Nothing was changed.
     quiet: true
   when: cluster_plan.patroni.fencing_program | length > 0

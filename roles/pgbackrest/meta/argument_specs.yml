@@ -4,7 +4,7 @@ argument_specs:
   main:
     short_description: Configure PostgreSQL physical backups and WAL archiving
     description:
-      - Configures pgBackRest with any number of repositories on the PostgreSQL hosts and the hosts in the C(backup) group.
+      - Configures pgBackRest on the PostgreSQL hosts and the hosts in the C(backup) group. Multiple repositories are supported.
       - Hosts communicate over mutual TLS with certificates from the C(tls) role. SSH access between hosts is not required.
       - pgBackRest detects the primary on every run, so no reconfiguration is needed after a failover.
       - The role does nothing if no repository is defined.
@@ -31,7 +31,8 @@ argument_specs:
           host:
             description:
               - Name of a host in the C(backup) group. For V(host) repositories, defaults to the first host in the group.
-              - If set for an object store, the store is accessed only through this host, so the PostgreSQL hosts store neither the key nor the passphrase.
+              - For object storage, setting this option routes all access through the specified host, which keeps the access key and passphrase off the
+                PostgreSQL hosts.
             type: str
           path:
             description: Absolute path of the repository. Defaults to C(/var/lib/pgbackrest), or C(/<cluster_name>) in an object store.
@@ -47,10 +48,12 @@ argument_specs:
             type: str
             no_log: true
           locked:
-            description: Whether the object store retains deleted or overwritten objects (docs/backup.md). If this is not enabled, preflight issues a warning.
+            description: Whether the object store retains deleted or overwritten objects (docs/backup.md). Preflight issues a warning unless this is V(true).
             type: bool
           retention_full:
-            description: Number of full backups to keep, or the number of days if O(pgbackrest_repositories[].retention_full_type=time). Defaults to 2.
+            description: >-
+              Number of full backups to keep. With O(pgbackrest_repositories[].retention_full_type=time), this is the retention period in days. Defaults to
+              2.
             type: int
           retention_full_type:
             description: Whether O(pgbackrest_repositories[].retention_full) is a backup count or a time period. Defaults to V(count).
@@ -60,7 +63,7 @@ argument_specs:
             description: Number of differential backups to keep. By default, they are kept until their full backup expires.
             type: int
           bundle:
-            description: Whether to bundle small files. Defaults to V(true).
+            description: Whether to combine small files into bundles in the repository. Defaults to V(true).
             type: bool
           block:
             description: Whether differential and incremental backups store only the changed blocks of a file. Defaults to V(true).
@@ -122,7 +125,7 @@ argument_specs:
         choices: [none, gz, lz4, zst, bz2]
         default: zst
       pgbackrest_compress_level:
-        description: Compression level, as a number. The valid range depends on the algorithm, for example 1 to 19 for C(zst).
+        description: Compression level. The valid range depends on the algorithm, for example 1 to 19 for C(zst).
         type: int
         default: 3
       pgbackrest_start_fast:
@@ -138,19 +141,20 @@ argument_specs:
         type: int
         default: 60
       pgbackrest_archive_get_queue_max:
-        description: Maximum amount of WAL to prefetch, with a unit. This limits the size of O(pgbackrest_spool_dir).
+        description: Maximum amount of WAL to prefetch, for example V(128MiB). This limits the size of O(pgbackrest_spool_dir).
         type: str
         default: 128MiB
       pgbackrest_archive_push_queue_max:
         description:
-          - Maximum amount of unarchived WAL on the primary. Specify a size such as V(10GiB). Beyond this limit, WAL is DROPPED to
-            keep the disk from filling up. This
-            leaves a gap in the archive, and point-in-time recovery past the gap requires a new backup.
+          - Maximum amount of unarchived WAL on the primary. Specify a size such as V(10GiB). Beyond this limit, WAL is discarded to keep the disk from
+            filling up. This leaves a gap in the archive, and point-in-time recovery past the gap requires a new backup.
           - If empty, WAL is never dropped.
         type: str
         default: ""
       pgbackrest_archive_get_io_timeout:
-        description: Number of seconds that a replica waits for an unresponsive repository. This affects promotion, which first fetches the timeline history.
+        description: >-
+          I/O timeout for fetching WAL from a repository, in seconds. Replicas fetch the timeline history before promotion, so an unresponsive repository
+          delays failover.
         type: int
         default: 10
       pgbackrest_spool_dir:

@@ -2,10 +2,10 @@
 # SPDX-License-Identifier: Apache-2.0
 argument_specs:
   main:
-    short_description: Pool PostgreSQL connections in front of HAProxy
+    short_description: Set up PostgreSQL connection pooling with PgBouncer
     description:
       - Applications connect to port 6432 over TLS. The database C(name) routes to the primary, and C(name_ro) routes to the replicas.
-      - PgBouncer connects to PostgreSQL through the local HAProxy, so clients wait during a failover or switchover.
+      - PgBouncer connects to PostgreSQL through the local HAProxy. During a failover or switchover, clients are queued until the new primary is available.
       - To open the admin console, run C(runuser -u pgbouncer -- psql -h /run/postgresql -p 6432 -U pgbouncer pgbouncer) on the host.
     author: The holdfast.persistence authors (@holdfast)
     version_added: 0.1.0
@@ -21,7 +21,7 @@ argument_specs:
       pgbouncer_admin_users:
         description:
           - Users allowed to access the admin console over the network with their PostgreSQL password, in addition to C(pgbouncer_console).
-          - The local administrator does not need to be listed.
+          - The local C(pgbouncer) user always has access.
         type: list
         elements: str
         default: []
@@ -60,7 +60,7 @@ argument_specs:
             description: Minimum number of server connections to keep open.
             type: int
           reserve_pool_size:
-            description: Number of additional server connections for clients that have waited too long.
+            description: Number of additional server connections allowed when the pool is exhausted.
             type: int
           max_connections:
             description: Maximum number of server connections across all users.
@@ -73,8 +73,8 @@ argument_specs:
         description:
           - Databases for which to create a session-pooled alias with the C(_session) suffix. Use the alias for C(LISTEN), C(SET), session-level advisory
             locks, and drivers that are incompatible with transaction pooling.
-          - Planned operations such as C(switchover.yml) do not wait for these sessions. The sessions are terminated last, and their clients can reconnect
-            once the pools resume.
+          - Planned operations such as C(switchover.yml) close session-pooled connections as late as possible, but do not wait for them to finish. Clients
+            can reconnect once the pools resume.
           - Defaults to all declared databases.
         type: list
         elements: str
@@ -95,10 +95,10 @@ argument_specs:
       pgbouncer_isolation:
         description:
           - Isolation between clients that reuse the same server connection. See C(docs/benchmarks/pools.md) for the overhead of each mode.
-          - V(checked) runs an empty statement after each transaction. Drivers that prepare and execute an unnamed statement in separate round trips,
-            such as Go's lib/pq and Python's pg8000, then receive an error instead of another client's rows.
+          - V(checked) runs an empty statement after each transaction. Some drivers, such as Go's lib/pq and Python's pg8000, prepare and execute unnamed
+            statements in separate round trips and could otherwise receive another client's rows. In this mode, they get an error instead.
           - V(clean) runs C(DISCARD ALL) after each transaction, so C(SET) values and session-level advisory locks do not leak to other clients.
-          - V(fast) provides no isolation. Use it only if all drivers are known to be safe (C(docs/drivers.md)).
+          - V(fast) provides no isolation. Use it only if all your drivers are compatible with transaction pooling (see C(docs/drivers.md)).
         type: str
         choices: [fast, checked, clean]
         default: checked
@@ -158,8 +158,8 @@ argument_specs:
         choices: [fast, standard, patient]
       pgbouncer_server_connect_timeout:
         description:
-          - Timeout for connecting and logging in to PostgreSQL, in seconds. Must be greater than C(haproxy_hold), because after a failed login
-            PgBouncer rejects queries until a login succeeds.
+          - Timeout for connecting and logging in to PostgreSQL, in seconds. Must be greater than C(haproxy_hold). Otherwise, a login can time out during a
+            failover, and PgBouncer rejects queries until the next successful login.
           - Defaults to Patroni's ttl + loop_wait + 20.
         type: int
       pgbouncer_server_login_retry:
@@ -191,7 +191,7 @@ argument_specs:
         type: int
         default: 3600
         description:
-          - Number of seconds that the old process keeps serving existing clients after an update. Remaining clients are then disconnected at the end
+          - Maximum time, in seconds, to drain the old PgBouncer process after an update. Remaining clients are then disconnected at the end
             of their current transaction. C(switchover.yml) cannot run during this period, because it cannot pause these clients.
           - PgBouncer 1.18 on Debian 12 does not support draining and disconnects clients immediately.
       pgbouncer_log_connections:

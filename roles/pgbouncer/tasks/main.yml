@@ -28,7 +28,7 @@
         only_if: "{{ __pgbouncer_start | default(true) }}"
   register: __pgbouncer_configured
 
-- name: Reload or replace PgBouncer on one host at a time
+- name: Reload or gracefully restart PgBouncer on one host at a time
   holdfast.persistence._service:
     units: "{{ __pgbouncer_configured.deferred }}"
   throttle: 1

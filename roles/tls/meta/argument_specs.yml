@@ -4,9 +4,9 @@ argument_specs:
   main:
     short_description: Issue and install TLS certificates for all services
     description:
-      - Maintains an internal CA and a client CA on the controller, issues certificates that are missing, outdated or about to expire, and installs
-        them on the hosts. Must run after P(holdfast.persistence.host#role), which creates the system users.
-      - Clusters deployed with an earlier release use a single CA until C(rotate_certificates.yml) creates the second one.
+      - Maintains an internal CA and a client CA on the controller, issues or renews certificates as needed, and installs them on the hosts. Must run after
+        P(holdfast.persistence.host#role), which creates the system users.
+      - Clusters deployed with an earlier release use a single CA until C(rotate_certificates.yml) creates a separate client CA.
     author: The holdfast.persistence authors (@holdfast)
     version_added: 0.1.0
     options:
@@ -23,9 +23,10 @@ argument_specs:
         description:
           - Directory on the controller that contains C(ca.crt) and the C(hosts/<host>/<service>.pem) files, each with a private key and certificate.
             The services are C(etcd), C(etcd-client), C(postgresql), C(pgbouncer), C(haproxy), C(valkey), C(pgbackrest), C(backup), C(monitoring) and
-            C(exporter), plus the PostgreSQL users C(replicator), C(rewinder) and C(dumper).
+            C(exporter). Files for the PostgreSQL users C(replicator), C(rewinder) and C(dumper) follow the same naming scheme.
           - C(clients-ca.crt) is the CA for users and applications. Certificates issued by this CA are not accepted for connections between members.
-          - pgBackRest checks IP addresses against a certificate's DNS names, so its certificate must also list the host's address as a DNS name.
+          - The pgBackRest certificate must also list the host's IP address as a DNS subject alternative name, because pgBackRest matches addresses against
+            DNS entries.
       tls_keys_folder:
         type: path
         default: ""
@@ -81,7 +82,7 @@ argument_specs:
       tls_renew_days:
         type: int
         default: 30
-        description: Number of days before expiration at which a certificate is renewed.
+        description: Renew certificates that expire within this number of days.
       tls_ca_days:
         type: int
         default: 3650

@@ -11,7 +11,7 @@
   run_once: true
 
 # This changes only files on the controller. The role's main tasks then distribute them to one host at a time.
-- name: rotate | Perform the rotation step on the controller
+- name: rotate | Update the TLS files on the controller for the current rotation step
   holdfast.persistence._tls_rotation:
     folder: "{{ cluster_plan.tls.folder }}"
     organization: "{{ cluster_plan.name }}"

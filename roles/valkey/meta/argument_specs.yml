@@ -4,7 +4,7 @@ argument_specs:
   main:
     short_description: Deploy a Valkey cluster
     description:
-      - Runs any number of Valkey instances on each host in the C(valkey) group and joins them into one cluster.
+      - Runs one or more Valkey instances on each host in the C(valkey) group and joins them into one cluster.
       - If O(valkey_mode=replication), the role deploys one primary with replicas and Sentinel instead.
       - TLS is required for clients, replication and the cluster bus. The C(default) user is disabled.
       - Whenever possible, changes to settings, users, passwords and certificates are applied without a restart or dropped connections. Other changes
@@ -66,7 +66,7 @@ argument_specs:
             type: str
             required: true
           password:
-            description: Password of the user. By default, it is generated and stored as C(valkey_user_NAME) in C(cluster_secrets_dir).
+            description: The user's password. By default, it is generated and stored as C(valkey_user_NAME) in C(cluster_secrets_dir).
             type: str
             no_log: true
           rules:
@@ -75,7 +75,7 @@ argument_specs:
       valkey_user_rules:
         description:
           - ACL rules for users that do not define any. The default allows all keys, channels and commands, except for administrative commands and
-            those that delete or kill shared functions and scripts.
+            destructive C(FUNCTION) and C(SCRIPT) subcommands.
         type: str
         default: "~* &* +@all -@admin -@dangerous +info +role -function|flush -function|delete -function|restore -function|kill -script|flush -script|kill"
       valkey_previous_passwords:
@@ -87,7 +87,7 @@ argument_specs:
       valkey_memory_fraction:
         description:
           - Fraction of the host's memory available for data, across all instances.
-          - Background saves, replication buffers and fragmentation use additional memory.
+          - Leave headroom for background saves, replication buffers and fragmentation.
           - Defaults to 0.2 on hosts in the C(postgresql) group, and 0.6 otherwise.
         type: float
       valkey_maxmemory_policy:
@@ -130,7 +130,8 @@ argument_specs:
         choices: [always, everysec, "no"]
       valkey_node_timeout:
         description:
-          - Number of milliseconds that a node must be unreachable to be considered failing. Failover takes up to 1.5 times this value, plus one to two seconds.
+          - Time, in milliseconds, after which an unreachable node is considered to have failed. Failover takes up to 1.5 times this value, plus one to two
+            seconds.
         type: int
         default: 5000
       valkey_require_full_coverage:
@@ -165,14 +166,14 @@ argument_specs:
         type: int
         default: 64
       valkey_migration_check_room:
-        description: Whether to migrate slots only if their keys fit within the target's C(maxmemory). Set this to V(false) for caches that evict keys.
+        description: >-
+          Whether to check that the target node has enough memory (C(maxmemory)) before migrating slots. Set this to V(false) for caches that evict keys.
         type: bool
         default: true
       valkey_respread:
         description:
-          - Whether to rebalance primaries automatically. A systemd timer triggers planned failovers if the loss of a single host would
-            leave the cluster without a majority of
-            its primaries. This imbalance can arise after a failover. The timer runs independently of the controller.
+          - Whether to rebalance primaries automatically. After a failover, one host can end up with so many primaries that losing it would leave the
+            cluster without a majority. A systemd timer on the Valkey hosts detects this and redistributes the primaries through planned failovers.
         type: bool
         default: true
       valkey_respread_after:
@@ -181,7 +182,7 @@ argument_specs:
         default: 20
       valkey_leaving_hosts:
         description:
-          - Hosts whose instances are drained of slots and removed from the cluster. The servers keep running. Set by C(remove_node.yml).
+          - Hosts to remove from the cluster. Their slots are migrated to other nodes, but their Valkey instances are not stopped. Set by C(remove_node.yml).
         type: list
         elements: str
         default: []

@@ -5,7 +5,7 @@
   holdfast.persistence._service:
     programs: "{{ [cluster_plan.valkey.respread_program, cluster_plan.valkey.yield_program] | map('combine', {'state': 'absent'}) }}"
 
-- name: remove | Stop Valkey, and delete the configuration and data
+- name: remove | Stop Valkey and delete the configuration and data
   holdfast.persistence._service:
     absent_units: "{{ ['valkey-sentinel@holdfast.service', 'valkey-server.service'] + cluster_plan.valkey.units | map(attribute='name') }}"
     absent_paths: "{{ ['/etc/valkey/users.acl'] + cluster_plan.valkey.paths }}"

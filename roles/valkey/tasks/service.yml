@@ -11,7 +11,7 @@
   when: cluster_plan.valkey.mode == 'cluster' and not __valkey_configured.intact | default(false)
 
 # valkey-yield keeps a primary that was killed from starting until a replica has been promoted.
-- name: service | Start the instances and stop the package's default instance
+- name: service | Start the instances and stop the default Valkey service
   holdfast.persistence._service:
     programs:
       - "{{ cluster_plan.valkey.yield_program }}"

@@ -193,7 +193,7 @@ def test_a_table_that_is_no_journal_and_an_archive_of_another_kind_are_refused(s
     server.make("events", "marten-9.58.0/guid")
     server.export("events", tmp_path, "b")
     server.make("target", "akka-sql-1.5.73/default-plain", rows=False)
-    assert "is of kind marten, not akka. Import it with events_import.yml" in fail_module(
+    assert "contains marten events, not akka events. Import it with events_import.yml" in fail_module(
         "akka_import", server.arguments("target", tmp_path, "b")
     )
 

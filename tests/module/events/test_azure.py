@@ -193,7 +193,7 @@ def test_other_events_than_were_read_are_refused(move):
     table = {"default": "journal", "postgresql": "akka_journal.event_journal"}[move.mapping]
     move.server.run("target", f"DELETE FROM {table} WHERE persistence_id = 'account-0001' AND {names.number} = 4")
     move.read()
-    assert "1 actors have an event count that differs from the source: account-0001" in fail_module(
+    assert "1 actors have different event counts in the source and the target: account-0001" in fail_module(
         "akka_import", move.arguments()
     )
 

@@ -32,7 +32,7 @@ def test_two_time_ranges_restore_all_events_and_the_second_requires_the_first(se
     assert first.archive.cut == 0
     assert second.archive.cut > 0
     assert first.archive.totals["events"] + second.archive.totals["events"] == len(store.events("source"))
-    with pytest.raises(Refusal, match="starts in the middle of"):
+    with pytest.raises(Refusal, match="is missing the first events of"):
         store.load("target", "second")
     store.load("target", "first")
     done = store.load("target", "second")
@@ -119,7 +119,7 @@ def test_a_number_that_another_event_has_is_refused_with_the_way_out(server, sto
         "INSERT INTO events.mt_events (seq_id, id, stream_id, version, data, type, timestamp) VALUES "
         "(7, gen_random_uuid(), '00000000-0000-0000-0000-000000000001', 1, '{}', 'x', now());",
     )
-    with pytest.raises(Refusal, match=r"already uses sequence numbers from archive a \(7\).*mode=append"):
+    with pytest.raises(Refusal, match=r"Sequence numbers in archive a are already in use \(7\).*mode=append"):
         store.load("target")
     assert store.load("target", mode="append").inserted == 86
 

@@ -29,5 +29,5 @@ def test_a_type_from_the_middle_of_streams_cuts_them(server, store):
     pair(server, "guid")
     ((later,),) = server.query("source", "SELECT type FROM events.mt_events WHERE version = 2 ORDER BY seq_id LIMIT 1")
     assert store.export("source", types=[later]).archive.cut > 0
-    with pytest.raises(Refusal, match="starts in the middle of"):
+    with pytest.raises(Refusal, match="is missing the first events of"):
         store.load("target")

@@ -237,7 +237,7 @@ def test_what_is_not_whole_or_too_new_is_refused(backup: tuple[Path, str, dict[s
         assert "slots 0-5461 are missing from the backup files" in fail_module(
             "valkey_restore", restoring(servers, tmp_path / "lost", label=label)
         )
-        assert "There is no backup" in fail_module(
+        assert "was not found in" in fail_module(
             "valkey_restore", restoring(servers, backup[0], label="20200101T000000Z")
         )
         assert set(servers.all("DBSIZE").values()) == {"0"}
@@ -423,7 +423,7 @@ def test_an_unfinished_restore_goes_back_to_nothing(backup: tuple[Path, str, dic
         run_module("valkey_restore", desired)
         run_module("valkey_restore", {**desired, "action": "back"})
         assert set(servers.all("DBSIZE").values()) == {"0"}
-        assert "No restore has been started" in fail_module("valkey_restore", {**desired, "action": "back"})
+        assert "No previous restore was found" in fail_module("valkey_restore", {**desired, "action": "back"})
 
 
 def test_a_server_that_died_meanwhile_begins_again(backup: tuple[Path, str, dict[str, int]], tmp_path: Path) -> None:

@@ -30,7 +30,7 @@ def test_settings_of_an_application_itself_are_not_replaced(tmp_path: Path) -> N
     own = tmp_path / "orders/appsettings.json"
     own.parent.mkdir()
     own.write_text('{"Logging": {}}')
-    with pytest.raises(Refusal, match=r"appsettings\.json, which endpoints\.yml did not generate"):
+    with pytest.raises(Refusal, match=r"endpoints\.yml did not generate: .*appsettings\.json"):
         endpoints.refuse_others({str(own.parent): FILES})
 
 

@@ -72,7 +72,7 @@ def test_any_text_is_a_manifest_or_refused(text):
         (changed(files=[{"path": "x", "bytes": 1, "sha256": "zz"}]), "not a SHA-256"),
         (changed(files=[{"path": "x", "bytes": 1, "sha256": DIGEST}] * 2), "twice"),
         (changed(bytes=14), "file sizes add up to"),
-        (changed(end="2026-11-26T04:12:42Z"), "before it starts"),
+        (changed(end="2026-11-26T04:12:42Z"), "is before the start time"),
         (changed(end="yesterday"), "not a valid timestamp"),
         (changed(label="latest"), "invalid label"),
         (changed(engine=None), "engine is not a string"),

@@ -116,7 +116,7 @@ def test_json_lines_and_archives_of_another_kind_are_not_imported():
     archives.require_importable(ARCHIVE, "marten")
     with pytest.raises(Refusal, match="orders is in jsonl format, which is intended for inspection"):
         archives.require_importable(dataclasses.replace(ARCHIVE, encoding="jsonl"), "marten")
-    with pytest.raises(Refusal, match=r"of kind marten, not akka\. Import it with events_import\.yml"):
+    with pytest.raises(Refusal, match=r"contains marten events, not akka events\. Import it with events_import\.yml"):
         archives.require_importable(ARCHIVE, "akka")
 
 

@@ -167,7 +167,7 @@ def test_in_check_mode_the_playbook_only_asks() -> None:
     root = Path(__file__).resolve().parents[3]
     plays = yaml.safe_load((root / "playbooks/akka_azure_migrate.yml").read_text(encoding="utf-8"))
     asking = {
-        "Require the journal database name",
+        "Check that the journal database is specified",
         "Query the existing journal in PostgreSQL",
         "Read new events and snapshots from Azure",
         "Show a summary of the Azure data",

@@ -80,7 +80,8 @@ def test_each_tenant_partition_has_a_lane_with_a_sequence_of_its_own():
 
 def test_a_partition_that_the_list_of_tenants_does_not_know_is_refused():
     with pytest.raises(
-        Refusal, match=r"mt_events_t0 stores tenant north, but mt_tenant_partitions maps that tenant to t9"
+        Refusal,
+        match=r"mt_events_t0 is the partition for tenant north, but mt_tenant_partitions maps that tenant to t9",
     ):
         parse_shape(tenants(north="t0"), "events", {"north": "t9"})
 

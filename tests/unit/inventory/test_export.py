@@ -289,7 +289,7 @@ def test_valkey_is_kept(made: Plan) -> None:
     reported = texts(made, "decide")
     assert "The cluster runs Redis" in reported
     assert "without TLS" in reported
-    assert "Clients can log in as the default user" in reported
+    assert "The role will disable the default user" in reported
     assert "all but the newest" in texts(made, "secret")
 
 

@@ -102,7 +102,7 @@ def test_plan_without_facts_has_what_operations_need_to_connect() -> None:
     ("arguments", "message"),
     [
         ({"patroni_synchronous_mode": "sometimes"}, "patroni_synchronous_mode is 'sometimes'. Choose from"),
-        ({"facts": {"db1": Facts("sid")}}, "The release 'sid' is not supported"),
+        ({"facts": {"db1": Facts("sid")}}, "OS release 'sid' is not supported"),
         ({"cluster_applications": [{"name": "idle"}]}, "application idle does not define databases"),
     ],
 )

@@ -17,7 +17,7 @@ def reported(session, **changes):
 
 
 def test_a_lock_that_outlives_its_client():
-    found = "an idle connection holds session-level advisory lock 822875848, acquired 60 s to 15 min ago"
+    found = "an idle connection holds session-level advisory lock 822875848, acquired between 60 s and 15 min ago"
     assert reported(LOCKED) == [("pool_locks", "node1, pool orderdb, user app", found)]
 
 

@@ -63,7 +63,7 @@ def test_a_plain_debian_server_that_listens_can_be_adopted() -> None:
         (with_settings(shared_preload_libraries="timescaledb, pg_cron"), "includes pg_cron, timescaledb"),
         (replace(SERVER, replicator=""), "user named replicator already exists"),
         (replace(SERVER, unlogged={"shop": 2}), "empty after adoption: 2 in shop"),
-        (replace(SERVER, altered=("work_mem",)), "ALTER SYSTEM has set work_mem"),
+        (replace(SERVER, altered=("work_mem",)), "ALTER SYSTEM settings (work_mem)"),
         (replace(SERVER, md5=("old",)), "The passwords for old use md5"),
         (replace(SERVER, slots=("cdc",)), "The replication slots cdc"),
         (replace(SERVER, collations={"shop": "2.36"}), "The collation version of shop differs"),

@@ -50,7 +50,7 @@ def test_a_good_server_has_no_problems() -> None:
 @pytest.mark.parametrize(
     ("changes", "word", "text"),
     [
-        ({"version": 18}, "", "the target is 18"),
+        ({"version": 18}, "", "cannot be upgraded to 18"),
         ({"prepared": ["transfer"]}, "", "(transfer). Resolve each with COMMIT PREPARED"),
         ({"tablespaces": ["fast"]}, "", "uses tablespaces fast"),
         ({"databases": [{"name": "a", "open": False, "limit": -1}]}, "", "a do not allow connections"),
@@ -95,7 +95,7 @@ def test_another_release_round_is_told_in_words() -> None:
     )
     ((word, reported),) = prerequisites.rehearsed(said, 18)
     assert word == ""
-    assert "predates the running server" in reported
+    assert "is too old to read the running server" in reported
     assert reported.count("pg_attver") == 1
 
 

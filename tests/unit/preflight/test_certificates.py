@@ -19,13 +19,13 @@ def test_names_of_applications(sample, name):
 @pytest.mark.parametrize(
     ("name", "words"),
     [
-        ("../ca", "characters other than letters"),
-        ("order app", "characters other than letters"),
+        ("../ca", "invalid characters"),
+        ("order app", "invalid characters"),
         ("a" * 65, "longer than 64"),
-        ("", "characters other than letters"),
+        ("", "invalid characters"),
         ("replicator", "reserved for a system user"),
         ("root", "reserved for a system user"),
-        ("node1", "used by a host"),
+        ("node1", "used for host certificates"),
         ("pgbackrest-node1", "reserved for service certificates"),
         ("monitoring-me", "reserved for service certificates"),
     ],

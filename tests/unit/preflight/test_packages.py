@@ -99,9 +99,9 @@ def test_a_changed_source_is_checked_even_if_nothing_is_missing(wanted) -> None:
 @pytest.mark.parametrize(
     ("source", "expected"),
     [
-        ("pgdb", "not a known source"),
+        ("pgdb", "has an unsupported value"),
         ({"uri": "https://apt.example.net"}, "unknown keys: uri"),
-        ({"url": "https://user:secret@apt.example.net"}, "does not specify a valid url"),
+        ({"url": "https://user:secret@apt.example.net"}, "does not specify a valid URL"),
         ({"url": "https://apt.example.net", "key": "key.asc"}, "does not specify a valid key"),
     ],
 )

@@ -179,7 +179,7 @@ valkey: {{hosts: {{node1: {{}}}}}}
     (problem,) = (item for item in judgement(report)["problems"] if item["rule"] == "package_unavailable")
     assert code != 0
     assert problem["where"] == "node1/package holdfast-no-such-package"
-    assert problem["found"].startswith("no such package in the package sources for Debian")
-    assert problem["remedy"] == "Correct host_packages_extra, or add a source that provides the package."
+    assert problem["found"].startswith("no such package in the APT repositories for Debian")
+    assert problem["remedy"] == "Correct host_packages_extra, or add a repository that provides the package."
     assert {host["changed"] for host in report["stats"].values()} == {0}
     assert sorted((entry.name, entry.stat().st_mtime) for entry in os.scandir("/var/lib/apt/lists")) == lists

@@ -61,10 +61,10 @@ def test_lines_for_applications(line):
         ("", "no rule"),
         ("# a note", "no rule"),
         ("include more.conf", "an include"),
-        ("hostls all all 192.0.2.0/24 reject", "the type hostls is not one of"),
+        ("hostls all all 192.0.2.0/24 reject", "unknown connection type hostls"),
         ("hostssl orderdb orderuser", "3 fields, but at least 5 are required"),
         ("local orderdb", "2 fields, but at least 4 are required"),
-        ("hostssl orderdb orderuser 192.0.2.0/24 scram", "the method scram is not one of"),
+        ("hostssl orderdb orderuser 192.0.2.0/24 scram", "unknown authentication method scram "),
         ("host replication all 192.0.2.0/24 reject", "replication rules are managed by the role"),
         ("hostssl all replicator 192.0.2.0/24 reject", "system users (replicator)"),
         ("hostssl all postgres,orderuser 192.0.2.0/24 scram-sha-256", "system users (postgres)"),
@@ -98,14 +98,14 @@ def test_pools_that_fit(sample):
 
 def test_pools_of_one_database_that_do_not_fit_are_refused(sample):
     problem = sample.variables(**{**POOLS, "patroni_max_connections": 150}).only("pool_size")
-    assert problem.found == "180 possible connections to a single database from 3 balancers"
+    assert problem.found == "up to 180 connections to a single database from 3 balancers"
     assert problem.allowed.startswith("at most 132 (max_connections 150 minus 18")
 
 
 def test_pools_of_many_databases_are_a_warning(sample):
     problem = sample.variables(**{**POOLS, "patroni_databases": [{"name": "a"}, {"name": "b"}]}).only("pool_sizes")
     assert problem.warning
-    assert problem.found.startswith("360 possible connections")
+    assert problem.found.startswith("up to 360 connections")
 
 
 def test_few_users_need_fewer_connections(sample):
@@ -115,7 +115,7 @@ def test_few_users_need_fewer_connections(sample):
 
 def test_own_sizes_of_a_database_count(sample):
     wide = {**POOLS, "pgbouncer_databases": [{"name": "orderdb", "max_connections": 100}]}
-    assert sample.variables(**wide).only("pool_size").found.startswith("300 possible connections")
+    assert sample.variables(**wide).only("pool_size").found.startswith("up to 300 connections")
     replicas = {
         **POOLS,
         "pgbouncer_databases": [{"name": "orderdb_ro", "max_connections": 1000, "target": "read_only"}],
@@ -145,9 +145,7 @@ SESSIONS = {"pgbouncer_session_pool_size": 10, "pgbouncer_session_max_connection
 
 def test_sessions_are_added_to_the_pools_of_their_database(sample):
     problem = sample.variables(**{**POOLS, **SESSIONS}).only("pool_size")
-    assert (
-        problem.found == "210 possible connections to a single database from 3 balancers, 30 of them from session pools"
-    )
+    assert problem.found == "up to 210 connections to a single database from 3 balancers, 30 of them from session pools"
     assert "pgbouncer_session_max_connections" in problem.remedy
     assert (
         "pool_size" not in sample.variables(**{**POOLS, **SESSIONS, "pgbouncer_max_database_connections": 50}).rules()
@@ -160,9 +158,7 @@ def test_databases_without_session_pools_reserve_no_session_connections(sample):
 
 def test_sessions_under_a_name_of_the_operators_count_once(sample):
     own = {"pgbouncer_databases": [{"name": "orderdb_session", "database": "orderdb", "max_connections": 1}]}
-    assert (
-        sample.variables(**{**POOLS, **SESSIONS, **own}).only("pool_size").found.startswith("183 possible connections")
-    )
+    assert sample.variables(**{**POOLS, **SESSIONS, **own}).only("pool_size").found.startswith("up to 183 connections")
 
 
 def test_a_database_with_the_session_name_of_another_one_is_refused(sample):

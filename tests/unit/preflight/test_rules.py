@@ -808,14 +808,14 @@ class TestPackages:
     @pytest.mark.parametrize(
         ("package", "remedy"),
         [
-            ("rclone", "Add a source that provides the package, remove backup_offsite until"),
-            ("keepalived", "Add a source that provides the package, unset cluster_vip, or"),
-            ("chrony", "Add a source that provides the package, set host_time_sync to false"),
+            ("rclone", "Add a repository that provides the package, remove backup_offsite until"),
+            ("keepalived", "Add a repository that provides the package, unset cluster_vip, or"),
+            ("chrony", "Add a repository that provides the package, set host_time_sync to false"),
             (
                 "nftables",
-                "Add a source that provides the package, set host_internal_ports to open and host_firewall to false",
+                "Add a repository that provides the package, set host_internal_ports to open and host_firewall to false",
             ),
-            ("patroni", "Add a source that provides the package, or use a different release."),
+            ("patroni", "Add a repository that provides the package, or use a different release."),
             ("htop", "Correct host_packages_extra"),
         ],
     )
@@ -823,7 +823,7 @@ class TestPackages:
         broken = sample.variables(host_packages_extra=["htop"]).host("node2", unavailable=(Unavailable(package),))
         problem = broken.only("package_unavailable")
         assert problem.where == f"node2/package {package}"
-        assert problem.found == "no such package in the package sources for Debian GNU/Linux 13 (trixie)"
+        assert problem.found == "no such package in the APT repositories for Debian GNU/Linux 13 (trixie)"
         assert problem.remedy.startswith(remedy)
 
     def test_hosts_that_lack_the_same_are_named_together(self, sample):

@@ -52,7 +52,7 @@ def test_new_credentials_make_the_kit_outdated_but_not_useless(kit: str, tmp_pat
 @pytest.mark.parametrize(
     ("change", "problem"),
     [
-        ({"cluster_name": "other"}, "belongs to the cluster lab, but cluster_name is other"),
+        ({"cluster_name": "other"}, "is for cluster lab, but cluster_name is other"),
         ({"pgbackrest_repositories": [{**S3, "bucket": "other"}]}, "a different bucket for s3"),
         ({"pgbackrest_repositories": [{**S3, "passphrase": "secret three"}]}, "a different passphrase for s3"),
         (

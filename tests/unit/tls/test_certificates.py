@@ -64,8 +64,8 @@ def test_client_certificate_of_etcd_has_no_common_name():
     [
         ({"common_name": "node2"}, "subject is 'CN=node1,O=lab'"),
         ({"organization": "other"}, "subject is 'CN=node1,O=lab'"),
-        ({"names": (*WISH.names, "db.example")}, "is missing the names db.example"),
-        ({"names": ("node1", "198.18.0.11", "localhost")}, "contains the unexpected names ::1"),
+        ({"names": (*WISH.names, "db.example")}, "is missing subject alternative names: db.example"),
+        ({"names": ("node1", "198.18.0.11", "localhost")}, "has unexpected subject alternative names: ::1"),
         ({"usages": ("server",)}, "has unexpected key usages"),
     ],
 )

@@ -197,7 +197,7 @@ def test_impossible(seats: list[Seat], replicas: int, message: str) -> None:
 
 
 def test_too_few_for_a_wished_number_of_primaries() -> None:
-    with pytest.raises(Refusal, match="4 primaries with 1 replicas each need 8 nodes"):
+    with pytest.raises(Refusal, match="4 primaries with 1 replica each need 8 nodes"):
         placement.place(grid(3, 2), 1, 4)
 
 

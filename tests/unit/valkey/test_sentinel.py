@@ -87,7 +87,7 @@ def test_switchover_tolerates_a_host_that_is_down():
 def test_new_sentinel_does_not_trust_a_minority():
     stopped = [None] * 3
     for sentinels in (stopped, (SENTINEL, None, None)):
-        with pytest.raises(Refusal, match="Too few"):
+        with pytest.raises(Refusal, match="too few"):
             initial_primary(group(stopped, sentinels), new=False)
     assert initial_primary(group(stopped, (SENTINEL, Sentinel("shop", B, 4), None)), new=False) == (B, 4)
     assert initial_primary(group((REPLICA, PRIMARY, None), stopped), new=False) == (B, 0)

@@ -90,7 +90,7 @@ def unready(views: Iterable[View]) -> str:
         if dead:
             return f"{', '.join(dead)} failed and has not been replaced by a replica"
         if view.myself.marks:
-            return f"slots are being migrated ({len(view.myself.marks)} open on {view.myself.endpoint})"
+            return f"{len(view.myself.marks)} slot(s) are being migrated on {view.myself.endpoint}"
     return ""
 
 

@@ -102,7 +102,7 @@ class _Link:
             raise self.lost(error) from error
         if not line.startswith("+"):
             raise RefusedError(
-                self.endpoint, f"{words[0]}: {line.lstrip('-')}", "Check the user, its password and its ACL"
+                self.endpoint, f"{words[0]}: {line.lstrip('-')}", "Check the username, password and ACL rules"
             )
 
     def lost(self, why: object) -> UnreachableError:
@@ -158,7 +158,9 @@ class ReplicaStream:
                 continue
             words = line.split()
             if words[0] != "+FULLRESYNC":
-                raise RefusedError(self.endpoint, f"PSYNC: {line.lstrip('-')}", "The user needs +psync and +replconf")
+                raise RefusedError(
+                    self.endpoint, f"PSYNC: {line.lstrip('-')}", "Grant the user the +psync and +replconf permissions"
+                )
             self.offset = int(words[2])
             return True
 

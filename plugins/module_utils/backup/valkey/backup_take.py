@@ -511,7 +511,7 @@ def _manifest(work: _Work, cut: Cut, received: Mapping[str, Sequence[Received]])
     taking, view, givers, folder = work.taking, work.view, work.givers, work.folder
     problem = backup.uncovered(giver.slots for giver in givers)
     if problem:
-        raise Refusal(f"The backup is invalid: {problem}", "It was discarded. Retry the backup")
+        raise Refusal(f"The backup is invalid: {problem}", "The files were discarded. Retry the backup")
     declared = os.path.join(folder, backup.SERVERS_FILE)
     replace_file(declared, json.dumps(taking.declarations(givers), indent=1) + "\n", mode=0o600)
     brought = [(item.path, item.bytes, item.sha256) for items in received.values() for item in items]

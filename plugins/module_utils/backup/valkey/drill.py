@@ -41,7 +41,7 @@ def _drill_copy(context: Context, target: offsite.Target) -> Seen:
     try:
         label = max((found.label for found in target.read(backup.ENGINE)), default="")
         if not label:
-            raise Refusal("The target contains no Valkey backups", "Run backup.yml, and check the upload job")
+            raise Refusal("The target contains no Valkey backups", "Run backup.yml and check the upload job")
         target.get(backup.ENGINE, label, directory)
         return _load(store.inspect(directory, backup.ENGINE, label), target.name, time.monotonic() - started)
     except Refusal as error:

@@ -110,7 +110,7 @@ def versions_problem(snapshot: str, own: Sequence[int], targets: Mapping[str, Se
         if tuple(version)[:2] < wanted[:2]:
             return f"The backup was created by Valkey {snapshot}, but {where} runs {_text(version)}"
         if backup.written_by(version) < backup.written_by(own):
-            return f"valkey-server on this host is version {_text(own)} and writes a format that {where} ({_text(version)}) cannot read"
+            return f"{where} runs Valkey {_text(version)}, which cannot read data written by the local valkey-server ({_text(own)})"
     return ""
 
 

@@ -98,7 +98,9 @@ class Target:
         view, _entry = backup_take.inspect(self.fleet, self._nodes)
         problem = backup.unready([view])
         if problem:
-            raise Refusal(f"The cluster is not ready for a restore: {problem}", "Repair it, then rerun the playbook")
+            raise Refusal(
+                f"The cluster is not ready for a restore: {problem}", "Repair the cluster, then rerun the playbook"
+            )
         return view
 
     def inspect_alone(self, fleet: Fleet) -> Callable[[], View]:
@@ -156,7 +158,7 @@ def find(folder: str, label: str, *, deep: bool) -> store.Found:
         label = good[-1].label
     if label not in known:
         raise Refusal(
-            f"There is no backup {label} in {folder}",
+            f"Backup {label} was not found in {folder}",
             f"Nothing was changed. Available backups: {', '.join(known[-10:]) or 'none'}",
         )
     found = store.inspect(folder, backup.ENGINE, label, deep=deep)
@@ -175,7 +177,7 @@ def require_memory(shards: tuple[Shard, ...], servers: Mapping[str, Server], *, 
     used = 0 if flushed else sum(server.used_memory for server in servers.values())
     if all(bound) and used + wanted > sum(bound):
         raise Refusal(
-            f"The backup needs {wanted >> 20} MiB and {used >> 20} MiB is in use, but the total maxmemory of all"
+            f"The backup needs {wanted >> 20} MiB on top of the {used >> 20} MiB already in use, but the total maxmemory of all"
             f" {len(servers)} primaries is {sum(bound) >> 20} MiB",
             "Nothing was changed. Increase maxmemory or add shards",
         )
@@ -228,7 +230,7 @@ class Restoring:
         if last and last.reached != restore.DONE and not going_on:
             raise Refusal(
                 f"A restore of {last.label} is unfinished ({self.record.path})",
-                f"Finish it (label={last.label}) or roll it back (action=back) before starting another",
+                f"Resume that restore (label={last.label}) or roll it back (action=back) before starting another",
             )
         found = find(self.desired.backup_dir, label, deep=not going_on)
         if found.manifest is None:
@@ -249,7 +251,7 @@ class Restoring:
         if keys and self.desired.existing == restore.REFUSE:
             raise Refusal(
                 f"The cluster already contains {quantity(keys, 'key')}",
-                "Nothing was changed. Restore into an empty cluster, or set the existing option (restore_existing) to replace or flush",
+                "Nothing was changed. Restore into an empty cluster, or set restore_existing (module option: existing) to replace or flush",
             )
         state = State(found.label, tuple(sorted(members)), self.desired.existing if keys else restore.REFUSE)
         return state, found.manifest, view
@@ -307,7 +309,7 @@ class Restoring:
         state = self.record.read()
         if state is None:
             raise Refusal(
-                f"No restore has been started from {self.desired.backup_dir}", "There is nothing to roll back"
+                f"No previous restore was found in {self.desired.backup_dir}", "There is nothing to roll back"
             )
         return state
 
@@ -337,7 +339,7 @@ class Restoring:
         view = self.target.inspect()
         if not set(state.cluster).intersection(node.id for node in view.members):
             raise Refusal(
-                f"Backup {state.label} was restored into a different cluster", "Specify a node of that cluster"
+                f"Backup {state.label} was restored into a different cluster", "Specify a node in the restored cluster"
             )
         written = state.reached in (restore.READY, restore.DONE) or state.existing == restore.FLUSH
         if written and state.before:

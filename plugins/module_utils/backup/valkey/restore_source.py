@@ -106,7 +106,8 @@ class Source:
                 process.terminate()
                 process.wait()
                 raise Refusal(
-                    f"The server for {self.shard.file} did not start: {self.log()}", "Fix the reported error and retry"
+                    f"The temporary server used to load {self.shard.file} did not start: {self.log()}",
+                    "Fix the reported error and retry",
                 )
             time.sleep(POLL)
 

@@ -52,7 +52,7 @@ def of_any_way(old: Mapping[str, Any], new: Mapping[str, Any], version: int, fol
     if int(old["version"]) >= version:
         yield (
             "",
-            f"the cluster runs PostgreSQL {old['version']}, and the target is {version}. Set upgrade_version to a newer version",
+            f"the cluster runs PostgreSQL {old['version']} and cannot be upgraded to {version}. Set upgrade_version to a newer version",
         )
     if old["prepared"]:
         yield (
@@ -124,8 +124,8 @@ def of_extensions(
     if (installed := versions.get("timescaledb")) and f"timescaledb-{installed}" not in libraries:
         yield (
             "",
-            f"{database} has TimescaleDB {installed}, which is not installed for PostgreSQL {version}. pg_upgrade needs the same "
-            "TimescaleDB version on both sides. Install a version that supports both, or move the data to ordinary tables and drop "
+            f"{database} uses TimescaleDB {installed}, which is not installed for PostgreSQL {version}. pg_upgrade needs the same "
+            "TimescaleDB version in both clusters. Install matching versions, or move the data to ordinary tables and drop "
             "the extension",
         )
 
@@ -166,7 +166,7 @@ def rehearsed(errors: str, version: int) -> Iterator[tuple[str, str]]:
     if unknown:
         yield (
             "",
-            f"the installed PostgreSQL {version} minor release predates the running server's release and cannot read that server's tables "
+            f"the installed PostgreSQL {version} minor release is too old to read the running server's tables "
             f"({unknown[0]}). Install a newer minor release of {version} and rerun the playbook, or use upgrade_way: logical",
         )
     elif srids := [text for text in found if text.startswith("Cannot find SRID")]:

@@ -104,7 +104,7 @@ def refuse_back(state: Mapping[str, Any], accepted: Collection[str] = ()) -> Non
         f"PostgreSQL {state['new']} is already accepting writes, which would be lost in a rollback",
         "To roll back anyway, accept the data loss (accept: writes)"
         if is_copy(state)
-        else "To roll back to the old version, set up hosts with that version and restore the last pre-upgrade backup on them",
+        else "To roll back, restore the last pre-upgrade backup on hosts running the old version",
     )
 
 

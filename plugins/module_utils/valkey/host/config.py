@@ -241,7 +241,8 @@ def share_memory(total: int, fraction: float, fixed: Mapping[int, int | None]) -
     if open_ports and part < _GRAIN:
         found = f"{max(budget - demanded, 0)} bytes are left for the {len(open_ports)} instances without maxmemory"
         raise Refusal(
-            f"valkey_memory_fraction: {found}", "Increase the fraction, or lower maxmemory on the other instances."
+            f"valkey_memory_fraction: {found}",
+            "Increase valkey_memory_fraction, or lower maxmemory on the other instances.",
         )
     return {port: part if size is None else size for port, size in fixed.items()}
 

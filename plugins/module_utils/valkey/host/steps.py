@@ -232,7 +232,7 @@ def _check_limits(port: int, changes: Mapping[str, str], server: Running) -> Non
 
     def reject(name: str, consequence: str, remedy: str) -> None:
         raise Refusal(
-            f"valkey {port}: with {name} {changes[name]}, {consequence}", f"The server was not changed. {remedy}."
+            f"valkey {port}: with {name} {changes[name]}, {consequence}", f"No settings were changed. {remedy}."
         )
 
     used, (old, new) = actual("used_memory") - actual("mem_not_counted_for_evict"), limits("maxmemory")

@@ -66,7 +66,7 @@ def _is_equal(old: Server, new: Server, table: Table, deadline: float, catch_up:
         now = _digest(old, table, deadline)
         if now == before:
             raise Refusal(
-                f"{table.name} in {table.database} differs between the copy (row count and checksum: {there}) "
+                f"{table.name} in {table.database} differs between the new server (row count and checksum: {there}) "
                 f"and the old server ({before})",
                 "Roll back with upgrade_action=back, then restart the upgrade",
             )

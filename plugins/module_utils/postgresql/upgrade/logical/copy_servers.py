@@ -93,7 +93,7 @@ class Beside:
             carry_roles(self.host.old, self.server)
         elif not self._streams():
             raise Refusal(
-                f"The local copy is not streaming from {source.host}:{source.beside} after {STREAM_SECONDS} s",
+                f"The new replica is not streaming from {source.host}:{source.beside} after {STREAM_SECONDS} s",
                 f"See {self.log} for details",
             )
         # Save this last, so that an interrupted setup starts over.

@@ -138,17 +138,19 @@ class Copying:
         if free < LEAST_FREE:
             self._host.new.stop()
             raise Refusal(
-                f"{self._new.data_dir} has only {free >> 20} MiB free, so the copy was stopped",
+                f"{self._new.data_dir} has only {free >> 20} MiB free, so replication was stopped",
                 "Free up disk space, then rerun the playbook",
             )
         if lost := self._traces.lost():
             raise Refusal(
-                f"The old server has removed WAL that the copy needs ({lost}) because max_slot_wal_keep_size was exceeded",
+                f"The old server exceeded max_slot_wal_keep_size and removed WAL that is still needed for replication ({lost})",
                 "Increase it in patroni_parameters, run site.yml, then rerun the playbook to recopy the affected databases",
             )
         if failures >= FAILURES:
             errors = "; ".join(self._beside.errors()[-3:])
-            raise Refusal(f"The copy is not making progress: {errors}", f"See {self._beside.log} for details")
+            raise Refusal(
+                f"Logical replication is not making progress: {errors}", f"See {self._beside.log} for details"
+            )
 
     def _index(self, database: str) -> None:
         """Restore the remaining schema objects after the initial sync, except those deferred until cutover."""

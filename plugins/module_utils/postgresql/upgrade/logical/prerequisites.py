@@ -62,7 +62,7 @@ def of_database(name: str, contents: Mapping[str, Any]) -> Iterator[tuple[str, s
         yield (
             "",
             f"{name} has {contents['objects']} large objects, which logical replication does not support. Move them to bytea "
-            "columns and delete them with vacuumlo",
+            "columns, then delete the originals with vacuumlo",
         )
     if contents["subscriptions"]:
         yield (

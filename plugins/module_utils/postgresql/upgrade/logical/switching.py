@@ -104,13 +104,14 @@ class Switch:
                 values = workers.map(lambda name: self._old.ask(queries.SEQUENCES, name), proved.last)
                 if names := [name for name, does in zip(proved.last, changed, strict=True) if does == "t"]:
                     raise Refusal(
-                        f"Either the roles or the schema of {', '.join(names)} changed after verification",
+                        f"A role or schema change was detected in {', '.join(names)} after verification",
                         "Rerun the playbook",
                     )
                 found = dict(zip(proved.last, values, strict=True))
             if not self._traces.wait_received(proved.follows, CATCH_SECONDS):
                 raise Refusal(
-                    f"The copy did not catch up within {CATCH_SECONDS:.0f} s", f"See {self._beside.log} for details"
+                    f"The new server did not catch up within {CATCH_SECONDS:.0f} s",
+                    f"See {self._beside.log} for details",
                 )
             differing(self._old, self._new, proved.busy, LAST_POLL_SECONDS, lambda: None)
             replace(proved, values=found).write(self._host)

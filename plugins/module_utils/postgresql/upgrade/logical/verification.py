@@ -45,7 +45,7 @@ class Proved:
         """Load the saved results. Raises Refusal, OSError."""
         text = read_text(host.places.takeover)
         if not text:
-            raise Refusal("The copy has not been verified yet", "Run the playbook to verify it")
+            raise Refusal("The replicated data has not been verified yet", "Rerun the playbook to verify the data")
         data = json.loads(text)
         busy = tuple(Table(item["database"], item["name"], tuple(item["columns"])) for item in data.pop("busy"))
         return Proved(busy=busy, **data)
@@ -74,7 +74,7 @@ def prove(beside: Beside, seconds: float) -> int:
     def catch_up() -> None:
         if not traces.wait_received(len(subscribed), CATCH_SECONDS):
             raise Refusal(
-                f"The copy did not catch up within {CATCH_SECONDS:.0f} s",
+                f"The new server did not catch up within {CATCH_SECONDS:.0f} s",
                 f"Check {beside.log}, and rerun the playbook once replication has caught up",
             )
 
