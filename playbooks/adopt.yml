@@ -9,7 +9,7 @@
   vars:
     __playbook: adopt
 
-- name: Validate the adoption request
+- name: Check the prerequisites for adopting the server
   hosts: postgresql
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -177,7 +177,7 @@
           register: __adopt_end
           when: "'standalone' in group_names"
 
-        - name: Promote the cluster, or restart the standalone server
+        - name: Promote the cluster, or roll back to the standalone server
           vars:
             __adopt_promotion: "{{ hostvars[__adopt.__adopt_cluster.leader].__role_change }}"
           block:

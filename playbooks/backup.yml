@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Backs up all engines as one backup set with a single catalog ID. backup_type selects a full (default), diff or incr PostgreSQL backup.
+# Backs up PostgreSQL and Valkey as one backup set with a single catalog ID. backup_type selects a full (default), diff or incr PostgreSQL backup.
 # Use `-e backup_engines=postgresql,logical,valkey` to select engines and `-e backup_upload=true` to also upload the set off site.
 - name: Validate playbook variables
   ansible.builtin.import_playbook: _common/contract.yml
@@ -13,17 +13,17 @@
   strategy: ansible.builtin.linear
   become: true
   tasks:
-    - name: Select the engines that this host backs up
+    - name: Select the backups to take on this host
       ansible.builtin.set_fact:
         __backup_now_engines: "{{ cluster_plan.backup.engines | intersect(__options.backup_engines or cluster_plan.backup.engines) }}"
 
-    - name: Check that the requested engines can be backed up
+    - name: Check that the requested backups are configured
       ansible.builtin.assert:
         that:
           - __backup_now_all | length > 0
           - __options.backup_engines | difference(__backup_now_all) | length == 0
         fail_msg: >-
-          Nothing was backed up. You requested {{ __options.backup_engines | join(', ') or 'all engines' }}. Available engines:
+          Nothing was backed up. You requested {{ __options.backup_engines | join(', ') or 'all backups' }}. Configured backups:
           {{ __backup_now_all | join(', ') or 'none' }}. Physical PostgreSQL backups require
           pgbackrest_repositories or a host in the backup group. Logical dumps and Valkey backups require a host in the backup group.
         quiet: true
@@ -39,7 +39,7 @@
       changed_when: false
       check_mode: false
 
-    - name: Back up the selected engines
+    - name: Take the requested backups
       holdfast.persistence._backup_command:
         arguments: "{{ ['now', '--set', __backup_now_stamp.stdout, '--type', __options.backup_type, '--engines', __backup_now_engines | join(',')]
           + (['--upload'] if __options.backup_upload and cluster_plan.backup.stores_files else [])

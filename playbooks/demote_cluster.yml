@@ -33,7 +33,7 @@
           - __asked_patroni.result.standby or ansible_check_mode or __options.confirm_demote == cluster_plan.name
         fail_msg: >-
           Nothing was changed. This playbook stops all writes to the cluster '{{ cluster_plan.name }}'. The leader
-          ({{ __asked_patroni.result.leader | default('none', true) }}) must be among the reachable hosts ({{ ansible_play_hosts | join(', ') }}). Set
+          ({{ __asked_patroni.result.leader | default('none', true) }}) must be reachable (reachable hosts: {{ ansible_play_hosts | join(', ') }}). Set
           patroni_standby_cluster.host to the upstream server (currently '{{ cluster_plan.patroni.standby_cluster.host | default('') }}'), then rerun the
           playbook with -e confirm_demote={{ cluster_plan.name }} (the current value is '{{ __options.confirm_demote }}').
         quiet: true

@@ -40,7 +40,7 @@
       run_once: true
       any_errors_fatal: true
 
-    - name: Validate the scope
+    - name: Check that Valkey can be removed separately
       ansible.builtin.assert:
         that:
           - cluster_plan.groups.valkey | length > 0
@@ -65,7 +65,7 @@
       when: __options.destroy_secrets
   tasks:
     # The two modes have different instances, so some would be left running.
-    - name: Check that valkey_mode matches the installation
+    - name: Check that valkey_mode matches the installed mode
       ansible.builtin.assert:
         that: __other_mode not in cluster_probe.valkey_dirs | map(attribute='owner')
         fail_msg: Nothing was changed. Valkey is installed in {{ __other_mode }} mode. Rerun the playbook with -e valkey_mode={{ __other_mode }}.

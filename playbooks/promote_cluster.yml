@@ -32,7 +32,7 @@
           - not __asked_patroni.result.standby or ansible_check_mode or __options.confirm_promote == cluster_plan.name
         fail_msg: >-
           Nothing was changed. This playbook enables writes on the standby cluster. The leader ({{ __asked_patroni.result.leader | default('none', true) }})
-          must be among the reachable hosts ({{ ansible_play_hosts | join(', ') }}). Make sure that the former primary site is shut down or demoted
+          must be reachable (reachable hosts: {{ ansible_play_hosts | join(', ') }}). Make sure that the former primary site is shut down or demoted
           (demote_cluster.yml), then rerun the playbook with -e confirm_promote={{ cluster_plan.name }} (confirm_promote is '{{ __options.confirm_promote }}').
         quiet: true
       run_once: true

@@ -62,7 +62,7 @@
     - name: Show the next steps
       ansible.builtin.debug:
         msg: >-
-          The secrets directory has been rebuilt and should now be backed up. Both CA keys were lost, so replace the CAs by running rotate_certificates.yml
+          The secrets directory has been rebuilt. Back it up now. Both CA keys were lost, so replace the CAs by running rotate_certificates.yml
           three times, with rotate_certificates_ca set to 'begin', 'switch' and 'finish' in turn. If the lost directory may have been compromised, also run
           rotate_passwords.yml.
       run_once: true

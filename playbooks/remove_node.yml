@@ -9,10 +9,10 @@
     # The inventory that would remain is validated before any host is contacted.
     __identify: false
 
-- name: Validate the remaining inventory
+- name: Validate the inventory that would remain after the removal
   ansible.builtin.import_playbook: _remove_node/inventory.yml
 
-- name: Identify the hosts
+- name: Check that the hosts belong to this cluster
   ansible.builtin.import_playbook: _common/contract.yml
   vars:
     __playbook: remove_node

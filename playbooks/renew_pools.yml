@@ -26,8 +26,8 @@
     - name: Report transactions that are still running
       ansible.builtin.debug:
         msg: >-
-          Transactions in {{ __renew_pools.pending | join(', ') }} are still running after {{ __options.renew_pools_wait }} s. Their connections will be
-          recycled when they finish.
+          Transactions in {{ __renew_pools.pending | join(', ') }} are still running after {{ __options.renew_pools_wait }} seconds. Each connection will
+          be recycled when its transaction finishes.
       when: __renew_pools.pending | length > 0
 
 - name: Report which pools were recycled

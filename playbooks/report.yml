@@ -12,7 +12,7 @@
   gather_facts: false
   strategy: ansible.builtin.linear
   tasks:
-    - name: Check that the directory exists
+    - name: Check that the report directory exists
       ansible.builtin.assert:
         that: (__options.report_file | expanduser | dirname or '.') is ansible.builtin.directory
         fail_msg: >-

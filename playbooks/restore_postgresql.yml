@@ -59,7 +59,7 @@
         - __options.restore_action == 'restore' and __options.restore_type != 'latest' and not ansible_check_mode
         - groups['valkey'] | default([]) | length > 0 and not __options.restore_flush_valkey
 
-    - name: Show the result
+    - name: Show the restore result
       ansible.builtin.debug:
         msg: >-
           PostgreSQL was restored to {{ __restore_served.recovery_point }}.

@@ -18,7 +18,7 @@
 - name: Acquire the run lock
   ansible.builtin.import_playbook: _common/lock.yml
 
-- name: Validate the upgrade
+- name: Check the upgrade prerequisites
   ansible.builtin.import_playbook: _upgrade_postgresql/validate.yml
 
 - name: Rehearse the upgrade
@@ -55,7 +55,7 @@
 - name: Upgrade in place while the pools are paused
   ansible.builtin.import_playbook: _upgrade_postgresql/in_place.yml
 
-- name: Finalize the operation
+- name: Complete the upgrade, rollback or cleanup
   hosts: postgresql
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -129,7 +129,7 @@
     - name: Record the new version
       when: "'reconfigure' in __upgrade.steps"
       block:
-        - name: Resolve the settings for the active PostgreSQL version
+        - name: Compute the settings for the active PostgreSQL version
           holdfast.persistence._resolve:
             variables: {__postgresql_version: "{{ __upgrade.final_version | string }}"}
           register: __upgrade_resolved

@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 # `restorer` is a temporary superuser that exists only during a restore or import. Set __restorer to present or absent.
-- name: Manage the temporary restore user
+- name: Create or drop the temporary restore user
   hosts: "postgresql{{ ':!__left_out' if '__left_out' in groups else '' }}"
   gather_facts: false
   strategy: ansible.builtin.linear

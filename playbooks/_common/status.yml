@@ -15,7 +15,7 @@
       holdfast.persistence._status:
       register: __status
 
-    - name: Gather any missing cluster status
+    - name: Retry the failed status queries
       holdfast.persistence._status:
         retry: true
       register: __status_again

@@ -43,7 +43,7 @@
         quiet: true
       tags: [host]
 
-    - name: Validate the remaining inventory
+    - name: Validate the inventory that would remain after the removal
       holdfast.persistence._preflight:
         skip_rules: "{{ preflight_skip_rules | default([]) }}"
         details: false

@@ -17,7 +17,7 @@
       run_once: true
       when: cluster_plan.valkey.mode == 'cluster' and remove_node_host in groups['valkey'] and __options.remove_node_dead
 
-    - name: Move slots and replicas to the remaining hosts and remove the nodes
+    - name: Move slots and replicas to the remaining hosts, then remove the drained Valkey nodes
       ansible.builtin.include_role:
         name: holdfast.persistence.valkey
         rolespec_validate: false

@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: Find the hosts whose address has changed
+- name: Find the hosts whose addresses have changed
   hosts: "all{{ ['standalone', 'application', '__left_out'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
   gather_facts: false
   strategy: ansible.builtin.linear

@@ -21,7 +21,7 @@
         name: holdfast.persistence.cluster
         rolespec_validate: false
 
-    - name: Validate the request
+    - name: Validate the restore options
       ansible.builtin.assert:
         that: __restore_checks | rejectattr('valid') | length == 0
         fail_msg: "{{ __restore_checks | rejectattr('valid') | map(attribute='message') | join(' ') }} Nothing was changed."
@@ -84,7 +84,7 @@
         __restore_state: "{{ (hostvars[__restore_plan.restore.host].__restore_plan | default(__restore_plan)).restore }}"
         __restore_steps: "{{ __restore_plan.steps }}"
 
-    - name: Show the plan
+    - name: Show the restore plan
       ansible.builtin.debug:
         msg: "{{ __restore_plan.summary }}"
       when: __restore_plan.summary | length > 0

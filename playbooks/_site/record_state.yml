@@ -9,7 +9,7 @@
   strategy: ansible.builtin.linear
   tags: [always]
   tasks:
-    - name: Record the cluster secrets and host address
+    - name: Record the secret names, host address and PostgreSQL version
       ansible.builtin.import_role:
         name: holdfast.persistence.cluster
         tasks_from: remember.yml

@@ -45,7 +45,7 @@
         msg: "{{ __switchover.announcement }}"
       when: "'announce' in __switchover.steps"
 
-    - name: Reserve advisory locks on the new leader during the grace period
+    - name: Hold the advisory locks on the new leader until the grace period ends
       holdfast.persistence._postgresql_lock_delay:
         locks: "{{ __switchover.locks }}"
         seconds: "{{ __options.switchover_lock_delay }}"
@@ -63,7 +63,7 @@
   vars:
     __switchover: "{{ lookup('holdfast.persistence._decide', 'switchover') }}"
   tasks:
-    - name: Inspect the pools
+    - name: Inspect the PgBouncer pools
       holdfast.persistence.pgbouncer_info:
         socket: "{{ cluster_plan.pgbouncer.socket }}"
       register: __switchover_pools

@@ -36,5 +36,5 @@
       ansible.builtin.debug:
         msg: >-
           The Valkey primary moved from {{ __switchover_valkey.previous }} to {{ __switchover_valkey.promoted }}.
-          Writes were paused for {{ __switchover_valkey.seconds }} s.
+          Writes were paused for {{ __switchover_valkey.seconds }} seconds.
       when: not ansible_check_mode

@@ -14,7 +14,7 @@
     __upgrade: "{{ lookup('holdfast.persistence._decide', 'postgresql_upgrade') }}"
   tasks:
     # Patroni drops unmanaged slots. The module preserves this setting until the cutover or until the copy is discarded.
-    - name: Protect the upgrade slots and set wal_level to logical
+    - name: Set wal_level to logical and prevent Patroni from dropping the replication slots
       holdfast.persistence.patroni_config:
         config:
           ignore_slots: "{{ cluster_plan.patroni.dynamic.ignore_slots | default([]) + [{'type': 'logical', 'plugin': 'pgoutput'}] }}"

@@ -77,7 +77,7 @@
             msg: "pg_upgrade: {{ __upgrade_upgraded.problem }}"
           when: __upgrade.is_primary and __upgrade_upgraded.problem | default('') | length > 0
 
-        - name: Stop if no replica has received all WAL
+        - name: Abort unless at least one replica has received all WAL
           ansible.builtin.fail:
             msg: >-
               No replica had received all WAL when the primary stopped, so every replica would have to be recloned. Rerun the playbook when replication lag
@@ -98,7 +98,7 @@
           no_log: true
           when: __upgrade.is_primary and groups['postgresql'] | length > 1
 
-        - name: Build the replica data directories and rebuild collation-dependent indexes
+        - name: Create the replica data directories and rebuild collation-dependent indexes
           holdfast.persistence._postgresql_upgrade:
             step: "{{ 'sort' if __upgrade.is_primary else 'link' }}"
             catalogs: "{{ omit if __upgrade.is_primary else hostvars[__upgrade.primary].__upgrade_catalogs.content }}"

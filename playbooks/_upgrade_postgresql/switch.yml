@@ -95,7 +95,7 @@
 
     - name: Report the pause duration
       ansible.builtin.debug:
-        msg: "Clients were paused for {{ __upgrade_switched.seconds }} s."
+        msg: "Clients were paused for {{ __upgrade_switched.seconds }} seconds."
       when: __upgrade_switched.opened | default(false) and __upgrade.is_primary
 
     - name: Report a failed upgrade

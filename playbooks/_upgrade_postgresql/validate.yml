@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 # Reports all upgrade blockers before any service is stopped. Sets __upgrade_old and __upgrade_new on each member.
-- name: Determine the upgrade progress
+- name: Determine the current upgrade stage
   hosts: postgresql
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -47,7 +47,7 @@
         quiet: true
       run_once: true
   tasks:
-    - name: Determine the upgrade progress
+    - name: Determine the current upgrade stage
       holdfast.persistence._postgresql_upgrade:
         step: inspect
       register: __upgrade_before
@@ -195,7 +195,7 @@
           register: __upgrade_plan
           when: "'plan' in __upgrade.steps"
 
-        - name: Check the prerequisites for a logical upgrade
+        - name: Check the prerequisites for upgrading with logical replication
           holdfast.persistence._postgresql_upgrade_copy:
             step: plan
             lead: "{{ __upgrade.is_primary }}"

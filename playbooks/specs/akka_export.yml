@@ -21,11 +21,11 @@ argument_specs:
         choices: [default, postgresql]
         default: default
       akka_export_schema:
-        description: Journal schema. Defaults to the standard schema for the table mapping.
+        description: Journal schema. The default depends on the table mapping.
         type: str
         default: ""
       akka_export_snapshot_schema:
-        description: Snapshot schema. Defaults to the standard schema for the table mapping.
+        description: Snapshot schema. The default depends on the table mapping.
         type: str
         default: ""
       akka_export_recipients:
@@ -34,7 +34,7 @@ argument_specs:
         elements: str
         default: []
       akka_export_parallel:
-        description: Number of parallel readers. If set to 0, the export uses one reader for an active database on the primary and two otherwise.
+        description: Number of parallel readers. If set to 0, two readers are used, or one when exporting an active database from the primary.
         type: int
         default: 0
       akka_export_rate:

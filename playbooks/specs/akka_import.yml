@@ -21,11 +21,11 @@ argument_specs:
         choices: [default, postgresql]
         default: default
       akka_import_schema:
-        description: Journal schema. Defaults to the standard schema for the table mapping.
+        description: Journal schema. The default depends on the table mapping.
         type: str
         default: ""
       akka_import_snapshot_schema:
-        description: Snapshot schema. Defaults to the standard schema for the table mapping.
+        description: Snapshot schema. The default depends on the table mapping.
         type: str
         default: ""
       akka_import_ordering:

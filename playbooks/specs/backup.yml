@@ -4,7 +4,7 @@ argument_specs:
   main:
     short_description: Take an on-demand backup
     description:
-      - Backs up all engines as one backup set with a single catalog ID.
+      - Backs up PostgreSQL and Valkey as one backup set with a single catalog ID.
     options:
       backup_type:
         description: PostgreSQL backup type.
@@ -12,7 +12,7 @@ argument_specs:
         choices: [full, diff, incr]
         default: full
       backup_engines:
-        description: Engines to back up. Defaults to all engines that have a backup job.
+        description: Backups to take. By default, all configured backups are taken.
         type: list
         elements: str
         choices: [postgresql, logical, valkey]
@@ -23,8 +23,8 @@ argument_specs:
         default: false
       confirm_expire:
         description: >-
-          By default, the last backup of a previous cluster and the last backup without page checksum errors never expire. Set this option to the cluster name
-          to allow them to expire.
+          By default, the last backup taken before the cluster was recreated and the last backup without page checksum errors never expire.
+          Set this option to the cluster name to allow them to expire.
         type: str
         default: ""
 # Variable names used by earlier releases.

@@ -13,18 +13,18 @@ argument_specs:
         options:
           cluster_name: {description: The name of the source cluster., type: str}
           type: {description: The repository type., type: str, choices: [s3, azure, disk]}
-          path: {description: The repository path. Defaults to the source cluster name for object stores., type: str}
+          path: {description: The repository path. Object stores use the source cluster name by default., type: str}
           encrypt: {description: Whether the repository is encrypted. The default is true., type: bool}
           passphrase: {description: The repository passphrase., type: str, no_log: true}
           bucket: {description: The S3 bucket., type: str}
           region: {description: The S3 region., type: str}
-          account: {description: The Azure account., type: str}
+          account: {description: The Azure storage account name., type: str}
           container: {description: The Azure container., type: str}
           endpoint: {description: The object store endpoint., type: str}
           port: {description: The object store port., type: int}
           uri_style: {description: Whether the bucket or account name appears in the host name or in the URL path., type: str, choices: [host, path]}
           ca_file: {description: Path on the hosts to the object store's CA certificate., type: str}
-          key_type: {description: The key type., type: str, choices: [shared, auto, web-id, sas]}
+          key_type: {description: The authentication method for the object store., type: str, choices: [shared, auto, web-id, sas]}
           key: {description: The access key or token., type: str, no_log: true}
           key_secret: {description: The S3 secret access key., type: str, no_log: true}
           options: {description: Additional pgBackRest repository options., type: dict, no_log: true}

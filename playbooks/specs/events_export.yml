@@ -38,12 +38,12 @@ argument_specs:
         elements: str
         default: []
       events_export_archived:
-        description: Whether to include archived events, exclude them, or export only archived events.
+        description: Whether the export includes, excludes or is limited to archived events.
         type: str
         choices: [include, exclude, only]
         default: include
       events_export_format:
-        description: Output format. Archives can be imported, while JSON Lines output is intended for inspection and other tools.
+        description: Output format. Use an archive to import the events later, or JSON Lines to inspect them or process them with other tools.
         type: str
         choices: [archive, jsonl]
         default: archive
@@ -62,7 +62,7 @@ argument_specs:
         elements: str
         default: []
       events_export_parallel:
-        description: Number of parallel readers. If set to 0, the export uses one reader for an active database on the primary and two otherwise.
+        description: Number of parallel readers. If set to 0, two readers are used, or one when exporting an active database from the primary.
         type: int
         default: 0
       events_export_rate:

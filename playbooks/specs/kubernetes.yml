@@ -71,7 +71,7 @@ argument_specs:
         default: "1"
       kubernetes_bootstrap:
         description: >-
-          Bootstrap method. PostgreSQL can start empty, import one database from a dump, or replicate from the existing cluster until it is promoted.
+          Bootstrap method. PostgreSQL can start empty, import one database from a dump, or replicate from the existing cluster until promotion.
         type: str
         choices: [new, import, replica]
         default: new

@@ -4,7 +4,7 @@ argument_specs:
   main:
     short_description: Reboot the hosts one at a time
     description:
-      - Reboots each host that has a pending reboot. Primaries, etcd leadership and the virtual IP are moved off each host first.
+      - Reboots only the hosts that require it. Primaries, etcd leadership and the virtual IP are moved off each host first.
       - Stops if a host does not come back online. Rerun the playbook to resume.
     options:
       reboot_force:

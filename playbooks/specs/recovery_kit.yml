@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 argument_specs:
   main:
-    short_description: Write an encrypted recovery kit with the repository settings and passphrases
+    short_description: Write an encrypted recovery kit containing the repository settings and passphrases
     description:
       - The passphrase that encrypts the kit is read from the environment variable HOLDFAST_KIT_PASSPHRASE. No hosts are contacted.
     options:

@@ -11,7 +11,7 @@ argument_specs:
         type: str
         required: true
       renew_pools_wait:
-        description: Maximum number of seconds to wait for active transactions on each load balancer.
+        description: Maximum number of seconds to wait for active transactions to finish on each load balancer.
         type: int
         default: 30
 # Required inventory groups. At least one group in each list must contain a host.

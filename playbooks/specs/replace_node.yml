@@ -4,7 +4,7 @@ argument_specs:
   main:
     short_description: Replace a failed host
     description:
-      - Rebuilds the host on a new machine with the same name and address, using data from the surviving members.
+      - Sets up a replacement host with the same name and address, and copies the data from the surviving members.
     options:
       replace_node_host:
         description: Inventory name of the host to replace.

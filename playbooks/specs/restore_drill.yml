@@ -4,11 +4,11 @@ argument_specs:
   main:
     short_description: Run a restore drill
     description:
-      - Restores each engine's latest backup to an isolated instance on the backup host, verifies it and records the result.
+      - Restores the latest backups to isolated instances on the backup host, verifies the data and records the results.
       - Fails if a backup cannot be verified.
     options:
       restore_drill_engines:
-        description: Engines to test. Defaults to all engines.
+        description: Data stores whose backups are tested. By default, all are tested.
         type: list
         elements: str
         choices: [postgresql, valkey, events]

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 argument_specs:
   main:
-    short_description: Restore a database, individual tables or roles
+    short_description: Restore a single database, selected tables, or database roles
     description:
       - Restores from a logical dump or a physical backup while the cluster stays online.
       - Use --check for a dry run.

@@ -4,7 +4,7 @@ argument_specs:
   main:
     short_description: Deploy or reconfigure the cluster
     description:
-      - Deploys and verifies each cluster component in turn, starting from bare hosts. The playbook is idempotent.
+      - Deploys and verifies each cluster component in turn, starting from freshly installed hosts. The playbook is idempotent.
       - To change the configuration, edit the inventory and rerun the playbook.
     options:
       confirm_retire:

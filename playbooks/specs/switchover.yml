@@ -8,7 +8,7 @@ argument_specs:
       - Use --check to show which member would be promoted.
     options:
       switchover_engine:
-        description: The engine to switch over. Valkey must run in replication mode.
+        description: Whether to switch over PostgreSQL or Valkey. A Valkey switchover requires replication mode.
         type: str
         choices: [postgresql, valkey]
         default: postgresql

@@ -103,7 +103,7 @@ class Tier:
             found[name] = {"name": name, "databases": [store["database"]], "stream": stream}
         if not found:
             raise Refusal(
-                "The applications variable is empty", "Define applications as described in docs/endpoints.md."
+                "The 'applications' variable is empty", "Define applications as described in docs/endpoints.md."
             )
         for name in arguments["names"]:
             if name not in found:
@@ -133,7 +133,7 @@ class Tier:
         if not balancers:
             raise Refusal(
                 "Applications connect through the load balancers, but the balancer group is empty",
-                "Add a host and run site.yml.",
+                "Add a host to that group and run site.yml.",
             )
         vip = self._host["cluster_vip"]
         return (vip,) if vip else tuple(self._address(host) for host in balancers)

@@ -51,7 +51,7 @@ class ActionModule(RemoteAction):
         super().run(tmp, task_vars)
         if IMPORT_ERROR is not None:
             raise AnsibleActionFail(
-                f"Cannot manage certificates: {IMPORT_ERROR}. Install the Python package cryptography 42 or later on the controller."
+                f"Cannot manage certificates: {IMPORT_ERROR}. Install the cryptography Python package (42 or later) on the controller."
             )
         _spec, arguments = self.validate_argument_spec(documented(DOCUMENTATION))
         try:
@@ -129,7 +129,7 @@ class Inventory:
     def _valkey(self, hosts):
         host = hosts[0]
         if host.replicates_valkey():
-            raise Refusal("valkey_mode is replication", "The Kubernetes manifests support only cluster mode.")
+            raise Refusal("valkey_mode is replication", "The Kubernetes manifests support Valkey only in cluster mode.")
         return Valkey(
             instances=sum(len(each.valkey_ports) for each in hosts),
             replicas=int(host["valkey_replicas"]),

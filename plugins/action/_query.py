@@ -55,5 +55,5 @@ def rows(candidates):
         return [{}]
     if len({len(values) for values in candidates.values()}) > 1:
         lengths = ", ".join(f"{name}: {len(values)}" for name, values in candidates.items())
-        raise AnsibleActionFail(f"All lists in candidates must have the same length, got {lengths}.")
+        raise AnsibleActionFail(f"All lists in candidates must have the same length; got {lengths}.")
     return [dict(zip(candidates, values, strict=True)) for values in zip(*candidates.values(), strict=True)]

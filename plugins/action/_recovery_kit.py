@@ -96,7 +96,7 @@ def restore(path, directory, inventory):
     if missing := [name for name in needed if not kit["secrets"].get(name)]:
         raise Refusal(
             f"The backups cannot be read without {', '.join(missing)}",
-            f"Restore the directory {directory}, or specify a current kit with -e recovery_kit=PATH",
+            f"Restore the directory {directory}, or specify an up-to-date recovery kit with -e recovery_kit=PATH",
         )
     files = {directory / name: f"{kit['secrets'][name]}\n" for name in needed}
     return {**files, directory / recovery_kit.RECORD: recovery_kit.digest(kit)} if path else {}

@@ -34,7 +34,7 @@ def keep(folder: str, found: dict[str, str], check_mode: bool) -> list[str]:
     if other:
         raise Refusal(
             f"Secrets in {folder} differ from those on this host: {', '.join(other)}. A password rotation may have been interrupted",
-            "Write the correct value to the file, or delete the file to use this host's value. Then rerun with --limit for this host.",
+            "Write the correct value to the file, or delete the file to use this host's value. Then rerun with --limit set to this host.",
         )
     return written
 

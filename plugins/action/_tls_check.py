@@ -26,7 +26,7 @@ class ActionModule(RemoteAction):
         if folder:
             if IMPORT_ERROR is not None:
                 raise AnsibleActionFail(
-                    f"Cannot manage certificates: {IMPORT_ERROR}. Install the Python package cryptography 42 or later on the controller."
+                    f"Cannot manage certificates: {IMPORT_ERROR}. Install the cryptography Python package (42 or later) on the controller."
                 )
             try:
                 now = datetime.datetime.now(datetime.UTC)

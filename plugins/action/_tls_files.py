@@ -40,7 +40,7 @@ def collect(params: dict, check_mode: bool, now: datetime.datetime, new_authorit
         raise Refusals(
             [
                 f"{os.path.join(params['folder'], 'ca.crt')} is missing. Only site.yml can create a "
-                "CA. Copy the directory from the original controller, or run site.yml for a new cluster."
+                "CA. Copy the secrets directory from the original controller, or run site.yml for a new cluster."
             ]
         )
     days = {name: params[name] for name in ("days", "renew_days", "ca_days", "client_days")}
@@ -80,7 +80,7 @@ class ActionModule(RemoteAction):
         super().run(tmp, task_vars)
         if IMPORT_ERROR is not None:
             raise AnsibleActionFail(
-                f"Cannot manage certificates: {IMPORT_ERROR}. Install the Python package cryptography 42 or later on the controller."
+                f"Cannot manage certificates: {IMPORT_ERROR}. Install the cryptography Python package (42 or later) on the controller."
             )
         _checked, params = self.validate_argument_spec(ARGUMENTS)
         now = datetime.datetime.now(datetime.UTC)

@@ -26,7 +26,7 @@ class ActionModule(ActionBase):
         result = super().run(tmp, task_vars)
         if IMPORT_ERROR is not None:
             raise AnsibleActionFail(
-                f"Cannot manage certificates: {IMPORT_ERROR}. Install the Python package cryptography 42 or later on the controller."
+                f"Cannot manage certificates: {IMPORT_ERROR}. Install the cryptography Python package (42 or later) on the controller."
             )
         _checked, params = self.validate_argument_spec(ARGUMENTS)
         now = datetime.datetime.now(datetime.UTC)

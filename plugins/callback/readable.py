@@ -14,7 +14,8 @@ version_added: 0.3.0
 author: The holdfast.persistence authors (@holdfast)
 description:
   - The default callback prints an error twice, first with an excerpt of the playbook and then as part of the task result.
-    This callback prints only the message and the output of a failed command. Repeated errors are shortened to one line per host.
+    This callback prints only the error message and, if a command failed, its output.
+    Repeated errors are shortened to one line per host.
   - All other output is unchanged. Run with C(-v) to see the full result of a failed task.
 extends_documentation_fragment:
   - ansible.builtin.default_callback

@@ -47,7 +47,7 @@ options:
     description: Path to a file containing the client certificate and its private key.
     type: path
   bin_dir:
-    description: Directory that contains C(psql). By default, C(psql) is looked up in the search path.
+    description: Directory that contains C(psql). By default, C(psql) is looked up in E(PATH).
     type: path
     default: ''
   folder:

@@ -27,7 +27,7 @@ options:
     default: 0
   recipients:
     description:
-      - The age public keys (C(age1...)) to encrypt the files with. The manifest is not encrypted. Requires C(age) on the host.
+      - Public keys (C(age1...)) used to encrypt the files. The manifest is not encrypted. Requires C(age) on the host.
     type: list
     elements: str
     default: []

@@ -40,7 +40,7 @@ options:
   timeout:
     description:
       - Timeout in seconds for connecting and for each reply.
-      - A server can block for up to 5 seconds when it starts replicating from an unreachable primary. With a shorter timeout,
+      - A server can block for up to 5 seconds when it starts replicating from an unreachable primary. If the timeout is shorter than that,
         a busy server may be reported as down.
     type: float
     default: 10.0

@@ -22,7 +22,7 @@ options:
     type: str
     required: true
   host:
-    description: The C(host) section of the host's plan.
+    description: The C(host) section of C(cluster_plan).
     type: dict
     required: true
 """

@@ -38,7 +38,7 @@ RETURN = r"""
 _value:
   description:
     - One dictionary per step, with the keys C(name), C(why) (list of reasons), C(upgrade) (packages), C(restart) (V(patroni) to restart
-      both services, or V(postgresql) for PostgreSQL only) and C(leads).
+      Patroni and PostgreSQL, or V(postgresql) for PostgreSQL only) and C(leads) (whether the member is the leader).
   type: list
   elements: dict
 """

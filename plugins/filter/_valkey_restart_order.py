@@ -13,7 +13,7 @@ version_added: 0.3.0
 author: The holdfast.persistence authors (@holdfast)
 description:
   - This filter is private to the collection. It can change or be removed in any release.
-  - Groups the instances that require a restart by shard. Within each shard, replicas are restarted before the primary.
+  - Finds the instances that require a restart and groups them by shard. Within each shard, replicas are restarted before the primary.
 positional: waiting
 options:
   _input:
@@ -26,7 +26,7 @@ options:
     type: dict
     required: true
   primary:
-    description: The primary in C(address:port) format (replication mode only). If set, the input must be the list of declared nodes.
+    description: The primary in C(address:port) format (replication mode only). If set, the input must be C(cluster_plan.valkey.nodes).
     type: str
     default: ""
 """

@@ -13,7 +13,7 @@ version_added: 0.3.0
 author: The holdfast.persistence authors (@holdfast)
 description:
   - This lookup is private to the collection. It can change or be removed in any release.
-  - Runs the operation's planner on the registered results from all hosts, and returns the next steps for the current host.
+  - Determines the next steps for the current host from the results registered on all hosts.
   - A play variable that uses this lookup is evaluated for each task, so its value always reflects the latest results.
 options:
   _terms:

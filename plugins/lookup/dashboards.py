@@ -8,7 +8,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: dashboards
-short_description: Generate dashboard files for Grafana or Prometheus
+short_description: Generate Grafana dashboards or Prometheus console pages
 version_added: 0.2.0
 author: The holdfast.persistence authors (@holdfast)
 description:

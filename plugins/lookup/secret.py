@@ -13,10 +13,10 @@ version_added: 0.1.0
 author: The holdfast.persistence authors (@holdfast)
 description:
   - Returns the contents of the file O(_terms) in O(dir). A missing file is created with mode 0600.
-  - To generate a secret, run the P(holdfast.persistence.preflight#role) role first, as C(site.yml) does. The lookup fails
-    if the role has not run, or if the cluster already uses a different value for the secret.
+  - The lookup can generate a secret only after the P(holdfast.persistence.preflight#role) role has run, as it does in C(site.yml).
+    The lookup fails if the cluster already uses a different value for the secret.
   - In check mode, no files are created and a placeholder of the same length is returned for a missing secret.
-  - A missing directory is created with mode 0700 and a C(.gitignore) file that excludes all of its contents.
+  - If the directory does not exist, the lookup creates it with mode 0700 and adds a C(.gitignore) file that excludes its contents.
   - Concurrent lookups return the same secret. An interrupted run never leaves a partial file.
 options:
   _terms:

@@ -80,7 +80,7 @@ requirements:
   - zstd on the host
 attributes:
   check_mode:
-    description: Reads only the keys from Azure and reports what would be exported.
+    description: Reads only keys and names from Azure, without the payloads, and reports what would be exported.
     support: full
   diff_mode:
     description: Does not return a diff.
@@ -131,8 +131,8 @@ actors:
   sample: 37
 foreign_snapshots:
   description: >-
-    Persistence IDs affected by an Azure plugin bug that loads another actor's snapshot, mapped to that actor's ID. The archive contains the
-    correct snapshots.
+    Persistence IDs affected by an Azure plugin bug that loads another actor's snapshot. Each is mapped to the other actor's ID.
+    The archive contains the correct snapshots.
   type: dict
   returned: success
   sample: {account-2: account-20}

@@ -53,7 +53,7 @@ EXAMPLES = r"""
 RETURN = r"""
 foreign:
   description:
-    - Suites of third-party APT repositories that refer to the old release (O(former)). Each entry starts with the file path.
+    - Third-party APT sources that still use the old release (O(former)). Each entry starts with the file path.
     - No files are changed unless this list is empty.
   type: list
   elements: str

@@ -18,12 +18,12 @@ description:
     PostgreSQL and Valkey. M(holdfast.persistence._export_inventory) generates an inventory from the results.
   - Never returns passwords, hashes or other secrets. RV(patroni) lists the omitted keys.
   - Inspects only processes in the host's PID namespace, so containers are ignored.
-  - Requires root, PyYAML on Patroni hosts, C(psql) on PostgreSQL hosts, and C(valkey-cli) or C(redis-cli) on Valkey hosts.
+  - Must run as root. Requires PyYAML on Patroni hosts, C(psql) on PostgreSQL hosts, and C(valkey-cli) or C(redis-cli) on Valkey hosts.
 options:
   services:
     description:
       - Services to inspect. V(postgresql) covers Patroni, PostgreSQL and etcd. V(balancer) covers PgBouncer, HAProxy and keepalived.
-      - Services that are not listed are treated as absent. For example, use this option to ignore an unrelated HAProxy instance.
+      - Services that are not listed are treated as absent. For example, omit V(balancer) to ignore an unrelated HAProxy instance.
     type: list
     elements: str
     choices: [postgresql, balancer, valkey]
@@ -89,8 +89,8 @@ EXAMPLES = r"""
 RETURN = r"""
 patroni:
   description:
-    - The local configuration (V(config)), the dynamic configuration (V(dynamic)) and the member list (V(members)) from Patroni's
-      C(/cluster) endpoint.
+    - The local configuration (V(config)), the dynamic configuration (V(dynamic)) and the member list (V(members), from Patroni's
+      C(/cluster) endpoint).
     - V(own) is true if this collection wrote the configuration. V(hidden) lists the omitted secrets. V(error) is the API error, if any.
     - Empty if Patroni is not running.
   type: dict
@@ -440,7 +440,9 @@ class Psql:
         folder = str(section.get("data_dir") or "")
         lines = read_text(os.path.join(folder, "postmaster.pid")).splitlines() if folder else []
         if len(lines) < 5:
-            raise Refusal(f"PostgreSQL is not running in {folder or 'a known data directory (data_dir is not set)'}")
+            raise Refusal(
+                f"PostgreSQL is not running (data directory: {folder or 'unknown, because data_dir is not set'})"
+            )
         superuser = (section.get("authentication") or {}).get("superuser") or {}
         beside = os.path.join(os.path.dirname(link(f"/proc/{lines[0].strip()}/exe")), "psql")
         program = beside if os.path.exists(beside) else host.module.get_bin_path("psql")

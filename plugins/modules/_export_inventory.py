@@ -66,7 +66,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 folder:
-  description: Path of the inventory directory.
+  description: Path to the inventory directory.
   type: str
   returned: success
   sample: /srv/inventories/orders

@@ -79,7 +79,7 @@ options:
     elements: dict
     default: []
   check_packages:
-    description: Whether to check that apt can install any required packages that are missing.
+    description: Whether to check that APT can install any required packages that are missing.
     type: bool
     default: false
   wanted:
@@ -107,19 +107,19 @@ EXAMPLES = r"""
 RETURN = r"""
 unavailable:
   description: >-
-    Packages that apt cannot install. C(reason) is empty if no source provides the package. C(package) is empty if the cause is a package
+    Packages that APT cannot install. C(reason) is empty if no source provides the package. C(package) is empty if the cause is a package
     conflict.
   type: list
   elements: dict
   returned: if O(check_packages=true) and packages are missing
   sample: [{package: rclone, reason: ""}]
 candidates:
-  description: The apt candidate version of each component package.
+  description: The APT candidate version of each component package.
   type: dict
   returned: with RV(unavailable)
   sample: {patroni: 4.0.7-3}
 source_error:
-  description: Error that apt reported for C(host_package_source).
+  description: Error reported by APT for C(host_package_source).
   type: str
   returned: if the source cannot be reached or verified
   sample: The repository is not signed.
@@ -287,7 +287,7 @@ managed:
   contains:
     packages: {description: The installed packages., type: list, elements: str}
     versions: {description: The version of each installed component., type: dict}
-    package_source: {description: The apt source added by the C(host) role., type: str}
+    package_source: {description: The APT source added by the C(host) role., type: str}
     dpkg_interrupted: {description: Whether a package installation was interrupted., type: bool}
     users: {description: Existing system users managed by this collection., type: list, elements: str}
     files: {description: Files whose presence indicates that the C(host) and C(monitoring) roles have already run., type: list, elements:

@@ -32,7 +32,7 @@ attributes:
 """
 
 EXAMPLES = r"""
-- name: Check the host
+- name: Check that the host belongs to this cluster
   holdfast.persistence._identify:
 
 - name: Also check a host that is outside --limit

@@ -15,7 +15,7 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Compares the installed versions with the candidates in the host's apt package lists.
+  - Compares the installed versions with the candidates in the host's APT package lists.
   - A service needs a restart if its executable was replaced after the service started. A service written in an interpreted language needs a
     restart if its packages were installed or upgraded after it started.
 options:

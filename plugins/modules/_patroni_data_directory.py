@@ -100,7 +100,7 @@ new_cluster:
   returned: success
   sample: false
 parent:
-  description: Parent directory of O(path), or an empty string if it does not exist.
+  description: Parent directory of O(path), or an empty string if the parent does not exist.
   type: str
   returned: success
   sample: /var/lib/postgresql/17

@@ -45,8 +45,8 @@ options:
     elements: str
     default: []
   recovered:
-    description: Whether the cluster was restored from a backup or replicated from another site. If true, C(check.yml) warns
-      that any slot created by this run was recreated.
+    description: Whether the cluster was restored from a backup or replicated from another site. If true, C(check.yml) reports
+      the slots added by this run as recreated.
     type: bool
     default: false
   port:
@@ -165,7 +165,7 @@ class Member:
             if (found := self._found.get(name, desired)) != desired:
                 raise Refusal(
                     f"Slot {name} uses database {found['database']} and plugin {found['plugin']}, which cannot be changed",
-                    "Specify the existing values, or choose another slot name.",
+                    "Use the slot's current database and plugin, or choose another slot name.",
                 )
         if self.new and not self._logical:
             self._module.warn(

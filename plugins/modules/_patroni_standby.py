@@ -15,7 +15,7 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Run this module on the leader. It checks the remote site, waits for replication to catch up, and updates C(standby_cluster) in Patroni's
+  - Run this module on the leader. It checks the other site, waits for replication to catch up, and updates C(standby_cluster) in Patroni's
     configuration.
   - On failure, the module still reports a change if the configuration may have been updated.
 options:

@@ -47,12 +47,12 @@ attributes:
     description: Does not acquire any locks.
     support: full
   diff_mode:
-    description: Shows the advisory locks that are acquired.
+    description: Shows which advisory locks are acquired.
     support: full
 """
 
 EXAMPLES = r"""
-- name: Prepare the switchover and list the advisory locks on the primary
+- name: Prepare for the switchover and list the advisory locks on the primary
   holdfast.persistence.patroni_switchover:
     url: https://192.0.2.11:8008
     ca_cert: /etc/ssl/holdfast/ca.crt

@@ -38,7 +38,7 @@ attributes:
     description: Does not terminate any sessions.
     support: full
   diff_mode:
-    description: Lists the changes.
+    description: Lists the changes made to each user.
     support: full
 """
 

@@ -16,7 +16,7 @@ author:
 description:
   - This module is private to the collection. It can change or be removed in any release.
   - Validates names, units, ranges and choices against C(pg_settings) on the local server, and fails with a list of all problems.
-    Without this check, an invalid setting could be ignored by Patroni with only a log message, or could prevent PostgreSQL from restarting.
+    Without this check, Patroni might log and ignore an invalid setting, or PostgreSQL might fail to restart.
   - Run this module on a PostgreSQL host as a system user that can log in as a superuser. It makes no changes.
 options:
   parameters:
@@ -24,8 +24,8 @@ options:
     type: dict
     required: true
   extension_prefixes:
-    description: Parameter name prefixes for extensions that are not loaded yet. Extensions in C(shared_preload_libraries) need not be
-      listed.
+    description: Parameter name prefixes for extensions that are not loaded yet. Extensions in C(shared_preload_libraries) can be
+      omitted.
     type: list
     elements: str
     default: []

@@ -38,7 +38,7 @@ options:
     type: str
     default: main
   target:
-    description: The target cluster. Required for V(checked).
+    description: The target cluster. Required if O(state=checked).
     type: dict
     suboptions:
       version:
@@ -54,18 +54,18 @@ options:
         type: str
         default: ""
   accept:
-    description: Risks to acknowledge so that they do not block adoption.
+    description: Risks that you accept. These do not block adoption.
     type: list
     elements: str
     choices: [altered, certificate, collation, md5, slots, unlogged]
     default: []
   followers:
-    description: Networks allowed to replicate from the server, in CIDR notation. Required for V(followable).
+    description: Networks allowed to replicate from the server, in CIDR notation. Required if O(state=followable).
     type: list
     elements: str
     default: []
   password:
-    description: Password for the C(replicator) user. Required for V(followable).
+    description: Password for the C(replicator) user. Required if O(state=followable).
     type: str
   certificate:
     description: Path to a PEM file containing the private key and the server certificate presented to replicas.
@@ -76,7 +76,7 @@ attributes:
     description: Reports pending changes without applying them.
     support: full
   diff_mode:
-    description: Shows the state before and after.
+    description: Shows the server state before and after the change.
     support: full
 """
 
@@ -114,7 +114,7 @@ adopted:
   returned: success
   sample: true
 position:
-  description: WAL position at shutdown. Returned if O(state=stopped) or if the server was already stopped.
+  description: WAL position at shutdown. Returned if O(state) is V(stopped) or the server is already stopped.
   type: str
   returned: success
   sample: 0/3000060

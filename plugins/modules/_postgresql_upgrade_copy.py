@@ -58,11 +58,11 @@ options:
         type: str
         required: true
       beside:
-        description: Port used before cutover.
+        description: Port that the new primary listens on before the cutover.
         type: int
         default: 15432
       port:
-        description: Port used after cutover.
+        description: Port that the new primary listens on after the cutover.
         type: int
         default: 5432
       system:

@@ -77,7 +77,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 problem:
-  description: The reason why a new rehearsal is required. Empty if the last rehearsal succeeded and is recent enough.
+  description: The reason a new rehearsal is required. Empty if the last rehearsal succeeded and is recent enough.
   type: str
   returned: with O(step=inspect), and in check mode
   sample: the upgrade to PostgreSQL 17 was not rehearsed

@@ -33,7 +33,7 @@ EXAMPLES = r"""
   holdfast.persistence.valkey_cluster:
     nodes: "{{ cluster_plan.valkey.declared_nodes }}"
 
-- name: Wait for a replica and display progress
+- name: Display progress while waiting for a replica to become healthy
   holdfast.persistence.patroni_cluster_info:
     url: https://192.0.2.11:8008
     ca_cert: /etc/ssl/holdfast/ca.crt

@@ -29,14 +29,14 @@ options:
     default: {}
   candidates:
     description:
-      - Module options that differ for each server to try. Each option maps to a list of values. The first attempt uses the first value in
+      - Module options that vary by server. Each option maps to a list of values. The first attempt uses the first value in
         each list, and so on.
-      - If omitted, the module runs once with O(options).
+      - If there are no candidates, the query runs once with O(options).
     type: dict
     default: {}
 attributes:
   check_mode:
-    description: Runs the module in check mode.
+    description: Runs the query in check mode.
     support: full
   diff_mode:
     description: Does not produce a diff.

@@ -52,7 +52,7 @@ options:
     default: critical
 attributes:
   check_mode:
-    description: Does not write the HTML file for O(view=report). The other views never make changes.
+    description: With O(view=report), the HTML file is not written in check mode. The other views never make changes.
     support: full
   diff_mode:
     description: Does not produce a diff.
@@ -74,7 +74,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 msg:
-  description: Number of findings per severity. With O(view=check), lists the findings that caused the failure.
+  description: The number of findings per severity or, if O(view=check) fails, the findings that caused the failure.
   type: str
   returned: failure, or O(view=report)
   sample: "orders: 1 critical, 2 warning. See the findings and remedies above."

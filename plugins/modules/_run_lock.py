@@ -28,7 +28,7 @@ options:
     type: str
     required: true
   who:
-    description: Human-readable description of the user, controller and playbook. Set by the action plugin.
+    description: User, controller and playbook that started the run, as shown in error messages. Set by the action plugin.
     type: str
     required: true
   dead:

@@ -67,7 +67,7 @@ attributes:
 """
 
 EXAMPLES = r"""
-- name: Recover secrets and certificates to the controller
+- name: Recover the controller's secrets and certificates from the hosts
   holdfast.persistence._secrets_recovery:
     folder: /home/operator/inventory/.secrets
     tls_folder: /home/operator/inventory/.secrets/tls

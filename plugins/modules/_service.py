@@ -17,8 +17,8 @@ description:
   - This module is private to the collection. It can change or be removed in any release.
   - First removes unwanted units and paths, then installs helper programs and writes files, and finally brings the units to the requested
     state. All steps run in a single module invocation.
-  - Unlike a handler, this module does not lose a pending restart when a run is interrupted. It tracks the file versions that each unit has
-    loaded in C(/run/holdfast/units), so the next run can perform the restart. If no record exists, a file is considered loaded if it has
+  - Unlike a handler, this module does not lose a pending restart when a run is interrupted. It uses C(/run/holdfast/units) to track which
+    file versions each unit has loaded, so the next run can perform the restart. If no record exists, a file is considered loaded if it has
     not changed since the unit started.
   - Entries in O(files), O(units) and O(programs) can be nested lists. An entry is skipped if its C(only_if) key is false.
   - A helper program is a file C(roles/ROLE/files/NAME.py) that defines a C(main) function. It is installed in
@@ -120,7 +120,7 @@ deferred:
   returned: success
   sample: [{name: example.service, restart_on: [/etc/example.conf]}]
 called:
-  description: Legacy helper programs that are still used by another unit. They can be deleted once no unit references them.
+  description: Legacy helper programs that are still in use. They can be deleted once no unit references them.
   type: list
   elements: str
   returned: success

@@ -15,9 +15,9 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Called by the M(holdfast.persistence._service) action, which prepares the code and files. Use that action instead.
-  - C(/usr/local/lib/holdfast/programs/NAME) is a symbolic link to the current version of the program, stored in the same directory. The
-    link is updated only after a new version has been fully written and compiled, so a service never starts from a partial installation.
+  - Called by the M(holdfast.persistence._service) action, which prepares the code and files. Do not call this module directly.
+  - C(/usr/local/lib/holdfast/programs/NAME) is a symbolic link to the current version of the program. Versions are stored next to the link.
+    The link is updated only after a new version has been fully written and compiled, so a service never starts from a partial installation.
 options:
   programs:
     description: Helper programs to install or remove.

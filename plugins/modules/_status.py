@@ -105,7 +105,7 @@ def main() -> None:
     try:
         module.exit_json(changed=False, answers=ask(run, json.loads(module.params["questions"] or "{}")), errors=[])
     except ValueError as error:
-        module.fail_json(msg=f"Invalid value for questions: {error}")
+        module.fail_json(msg=f"Invalid value for the 'questions' option: {error}")
 
 
 if __name__ == "__main__":

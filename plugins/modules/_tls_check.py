@@ -9,7 +9,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: _tls_check
-short_description: Check that servers are using the certificates on disk
+short_description: Check that the certificates presented by servers match those on disk
 version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)
@@ -43,7 +43,7 @@ options:
         type: path
         required: true
       protocol:
-        description: Protocol used to negotiate TLS.
+        description: Whether to start TLS directly (V(tls)) or negotiate it through the PostgreSQL protocol (V(postgresql)).
         type: str
         choices: [tls, postgresql]
         default: tls
@@ -79,11 +79,11 @@ options:
     type: str
     default: ""
   clients_trusted:
-    description: Equivalent of O(trusted) for servers with O(endpoints[].clients) enabled.
+    description: Same as O(trusted), but for servers with O(endpoints[].clients) enabled.
     type: str
     default: ""
   clients_distrusted:
-    description: Equivalent of O(distrusted) for servers with O(endpoints[].clients) enabled.
+    description: Same as O(distrusted), but for servers with O(endpoints[].clients) enabled.
     type: str
     default: ""
   patience:

@@ -18,7 +18,7 @@ description:
   - Maintains a CA in a directory on the controller. Issues a new certificate and copies it to the host if the current one is missing, is
     about to expire, or no longer matches the configuration.
   - Each certificate is stored in the same file as its private key, so an interrupted run cannot leave a mismatched pair.
-  - If all certificates are up to date, only a single task is executed.
+  - All of a host's certificates are deployed in a single module invocation.
   - With O(provider=own), the certificates come from an external CA and are only validated and deployed.
   - If C(HOLDFAST_CA_PASSPHRASE) is set in the controller's environment, it is used to encrypt the CA keys.
 options:
@@ -60,7 +60,7 @@ options:
         type: str
         default: ""
       names:
-        description: DNS names and IP addresses.
+        description: DNS names and IP addresses to include in the certificate.
         type: list
         elements: str
         default: []
@@ -81,7 +81,7 @@ options:
     default: []
   forms:
     description:
-      - Lists of formats to generate in addition to PEM, keyed by client name. C(der) writes a PKCS#8 key to C(<name>.der). C(pkcs12) writes
+      - Formats to generate in addition to PEM, keyed by client name. C(der) writes a PKCS#8 key to C(<name>.der). C(pkcs12) writes
         C(<name>.p12) and stores its password in C(<name>.p12.password).
     type: dict
     default: {}

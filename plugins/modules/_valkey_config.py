@@ -52,14 +52,15 @@ options:
         description: Ignored by this module. M(holdfast.persistence.valkey_cluster) pins these slots to the instance.
         type: str
       state:
-        description: Ignored by this module. M(holdfast.persistence.valkey_cluster) removes absent instances from the cluster.
+        description: Ignored by this module. M(holdfast.persistence.valkey_cluster) removes the instance from the cluster if this is
+          V(absent).
         type: str
         choices: [present, absent]
   config:
     description:
       - Configuration text shared by all instances.
       - C({port}) and C({bus_port}) are replaced with the instance's ports in all settings.
-      - C({since 9.0:words}) expands to C(words) if the instance runs that version or later, and is removed otherwise.
+      - C({since 9.0:TEXT}) expands to C(TEXT) if the instance runs that version or later, and is removed otherwise.
     type: str
     required: true
   settings:
@@ -69,7 +70,7 @@ options:
   acl:
     description:
       - Content of the ACL file. Use password hashes rather than plaintext passwords.
-      - Supports the same C({since 9.0:words}) version conditions as O(config). All instances share the ACL file, so conditions are
+      - Supports the same C({since 9.0:TEXT}) version conditions as O(config). All instances share the ACL file, so conditions are
         evaluated against the oldest running version.
       - The file path is taken from the C(aclfile) directive in O(config).
     type: str
@@ -110,7 +111,7 @@ options:
     type: path
     default: /etc/valkey
   run_dir:
-    description: Directory in which the module tracks the files loaded by running servers. The directory is cleared at boot.
+    description: Directory used to track which ACL and TLS files each server has loaded. The directory is cleared at boot.
     type: path
     default: /run/holdfast/valkey
   owner:
@@ -401,7 +402,7 @@ class Host:
                     raise
                 if step.before and step.before != step.text:
                     self.write(step.path, step.before)
-                remedy = "The previous ACL remains in effect. Correct valkey_users."
+                remedy = "The previous ACL remains in effect. Fix the error in valkey_users."
                 raise Refusal(f"valkey {step.port}: {error}", remedy) from error
 
 

@@ -31,7 +31,7 @@ options:
     type: str
     required: true
   new:
-    description: Whether this is a new installation in which no server has run yet. If V(false), a primary is not allowed to start without
+    description: Whether this is a new installation (no server has been started yet). If V(false), a primary is not allowed to start without
       data.
     type: bool
     default: false

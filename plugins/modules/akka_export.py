@@ -70,13 +70,13 @@ totals:
   returned: when not in check mode
   sample: {journal: 249, snapshots: 12, tags: 249}
 resumed_parts:
-  description: Number of archive parts reused from an interrupted export.
+  description: Number of archive files reused from an interrupted export.
   type: int
   returned: when not in check mode
   sample: 0
 shape:
   description:
-    - Journal layout. C(lost) lists the persistence IDs whose latest snapshot is ahead of the journal. The affected actors can still
+    - Details of the journal. C(lost) lists the persistence IDs whose latest snapshot is ahead of the journal. The affected actors can still
       recover, but will reuse sequence numbers for new events.
   type: dict
   returned: success

@@ -38,7 +38,7 @@ options:
   ordering:
     description:
       - V(dense) renumbers events in archive order without gaps. This can invalidate stored reader offsets.
-      - V(keep) preserves the archived values, including gaps, so stored offsets remain valid.
+      - V(keep) preserves the C(ordering) values from the archive, including gaps, so stored offsets remain valid.
     type: str
     choices: [dense, keep]
     default: dense
@@ -99,7 +99,7 @@ metadata:
   returned: success
   sample: 0
 conflicts:
-  description: Persistence IDs that were skipped, and the reason for skipping each one.
+  description: Skipped persistence IDs, each with a reason.
   type: list
   elements: str
   returned: success

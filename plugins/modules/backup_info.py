@@ -59,7 +59,7 @@ backups:
     - {engine: postgresql, kind: full, label: 20261126-041243F, repository: main, start: '2026-11-26T04:12:43.000Z',
        end: '2026-11-26T04:13:05.000Z', bytes: 4194304, position: {lsn: 0/3000100, timeline: 1}, good: true, proved: null}
 summary:
-  description: Summary for each engine, including the number of valid backups and the latest valid and verified backups.
+  description: Summary for each engine, including the number of valid backups, the latest valid backup and the latest verified backup.
   type: list
   elements: dict
   returned: success

@@ -167,7 +167,7 @@ def run(module: AnsibleModule) -> dict[str, object]:
         after = patiently(lambda: read_access(client, users, root_password, absent), params["patience"])
         left = plan(root_password, users, after, absent)
         if left:
-            raise EtcdError(connection.endpoints[0], f"a change did not take effect: {left[0].text}.")
+            raise EtcdError(connection.endpoints[0], f"the authentication change did not take effect: {left[0].text}.")
     return {"changed": bool(steps), "steps": [step.text for step in steps]}
 
 

@@ -15,8 +15,8 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - Retrieves the member list, then queries the status of all members in parallel.
-  - Checks quorum, fault tolerance, leadership, alarms, versions, database size and authentication. Also reports learners and
-    members that are down or lagging.
+  - Checks quorum, fault tolerance, leadership, alarms, versions, database size and authentication. Also reports members that are down,
+    lagging or not yet promoted to voters.
   - Run this module once per cluster, on a host that can reach the members.
 options:
   quota_mebibytes:
@@ -76,8 +76,8 @@ cluster:
   description:
     - Contains C(leader) (name), C(quorum), C(margin) (number of voter failures tolerated), C(auth_enabled), C(alarms) and C(members).
       Each member has C(name), C(member_id), C(peer_urls), C(client_urls), C(is_learner), C(error) and C(status).
-    - C(status) contains C(version), C(leader) (ID), C(raft_term), C(raft_index), C(applied_index), C(revision), C(errors), and
-      C(db_size) and C(db_size_in_use) in bytes. It is null if the member did not respond.
+    - C(status) contains C(version), C(leader) (ID), C(raft_term), C(raft_index), C(applied_index), C(revision), C(errors), C(db_size)
+      (bytes) and C(db_size_in_use) (bytes). It is null if the member did not respond.
   type: dict
   returned: when at least one member responds
   sample:

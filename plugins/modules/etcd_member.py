@@ -272,7 +272,9 @@ def run(module: AnsibleModule) -> dict[str, Any]:
         carry_out(client, step, desired, params["patience"])
     after = patiently(lambda: read_cluster(client, bool(params["username"])), params["patience"])
     if left := plan(after, desired):
-        raise EtcdError(params["endpoints"][0], f"a change did not take effect: {left[0].text}. Rerun the playbook.")
+        raise EtcdError(
+            params["endpoints"][0], f"the membership change did not take effect: {left[0].text}. Rerun the playbook."
+        )
     return {**result(after, desired, steps), "diff": {"before": shown(before), "after": shown(after)}}
 
 

@@ -48,7 +48,7 @@ EXAMPLES = r"""
     password: "{{ vault_etcd_root_password }}"
   run_once: true
 
-- name: Preview the required steps
+- name: Preview the steps needed to reclaim space
   holdfast.persistence.etcd_space:
     endpoints: [https://192.0.2.11:2379, https://192.0.2.12:2379, https://192.0.2.13:2379]
     ca_cert: /etc/ssl/holdfast/ca.crt

@@ -57,8 +57,8 @@ options:
     default: archive
   documents:
     description:
-      - Whether a full export includes the projection tables (C(mt_doc_*)) and the daemon's progress. Enable this to preserve the documents
-        of archived streams, which a projection rebuild does not recreate.
+      - Whether a full export includes the projection tables (C(mt_doc_*)) and the projection daemon's progress. Enable this to preserve the
+        documents of archived streams, which a projection rebuild does not recreate.
     type: bool
     default: true
   carry:
@@ -107,7 +107,7 @@ cut_streams:
   returned: when not in check mode
   sample: 0
 resumed_parts:
-  description: Number of archive parts reused from an interrupted export.
+  description: Number of archive files reused from an interrupted export.
   type: int
   returned: when not in check mode
   sample: 0

@@ -19,7 +19,7 @@ description:
   - Existing events are left unchanged, so the import is idempotent and can be rerun after an interruption.
   - Before writing, the module verifies the file checksums and checks that the store and the archive use the same stream identity, tenancy
     and partitioning. If the archive starts partway through a stream, the store must already contain that stream's earlier events. With
-    V(preserve), the import fails if a projection daemon is active or an application is writing events.
+    O(mode=preserve), the import fails if a projection daemon is active or an application is writing events.
 extends_documentation_fragment:
   - holdfast.persistence.events
 options:
@@ -50,8 +50,8 @@ options:
     default: false
   documents:
     description:
-      - Whether to import projection documents and the daemon's progress. Applies only if the archive contains documents and no stream is
-        skipped. The store must not already contain documents, progress records or other events.
+      - Whether to import projection documents and the projection daemon's progress. Applies only if the archive contains documents and no
+        stream is skipped. The store must not already contain documents, progress records or other events.
     type: bool
     default: true
   accept_locks:
@@ -103,7 +103,7 @@ streams:
   returned: success
   sample: 21
 conflicts:
-  description: Streams and tables that were skipped, and the reason for skipping each one.
+  description: Skipped streams and tables, each with a reason.
   type: list
   elements: str
   returned: success

@@ -141,7 +141,7 @@ members:
     - {name: node1, role: leader, state: running, timeline: 1, lag: null, pending_restart: false}
     - {name: node2, role: quorum_standby, state: streaming, timeline: 1, lag: 0, pending_restart: false}
 history:
-  description: Promotion history, oldest first. C(lsn) is a byte position.
+  description: Promotion history, oldest first. C(lsn) is the WAL position in bytes.
   type: list
   elements: dict
   returned: success

@@ -31,7 +31,7 @@ options:
       - C(pause) and C(standby_cluster) are removed only if explicitly set to null, because removing them enables failover or promotes the
         cluster.
       - To remove a logical slot, explicitly set it to null. C(wal_level) remains V(logical) as long as any logical slot exists.
-      - While C(upgrade_postgresql.yml) is upgrading the cluster using logical replication, the module preserves the C(ignore_slots) entry
+      - During a logical replication upgrade with C(upgrade_postgresql.yml), the module preserves the C(ignore_slots) entry
         and C(wal_level) setting that the upgrade requires.
     type: bool
     default: false

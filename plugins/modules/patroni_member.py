@@ -22,9 +22,9 @@ options:
     description:
       - V(restarted) restarts PostgreSQL (not Patroni) and waits until it is running. On a replica, it also waits for replication to resume.
       - V(reloaded) reloads the Patroni and PostgreSQL configuration. It always reports a change.
-      - V(reinitialized) deletes a replica's data and clones it again. The leader cannot be reinitialized.
+      - V(reinitialized) deletes a replica's data and rebuilds the replica. The leader cannot be reinitialized.
       - V(paused) and V(resumed) apply to the entire cluster. Automatic failover is disabled while Patroni is paused.
-      - V(tagged) writes O(tags) to the member's configuration file and reloads it.
+      - V(tagged) writes O(tags) to the member's configuration file and reloads Patroni.
     type: str
     choices: [restarted, reloaded, reinitialized, paused, resumed, tagged]
     required: true
@@ -132,7 +132,7 @@ def await_member(client: Client, accept: Callable[[Member], bool], seconds: floa
             found = str(error)
         if time.monotonic() >= deadline:
             raise Refusal(
-                f"The member was not {wanted} within {seconds:g} s: {found}. Check journalctl -u patroni on that host."
+                f"Timed out after {seconds:g} s waiting for the member to be {wanted}: {found}. Check journalctl -u patroni on that host."
             )
         time.sleep(POLL_SECONDS)
 

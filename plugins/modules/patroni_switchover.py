@@ -396,7 +396,7 @@ def missed(client: Client, chosen: Plan, wait: float, request: Request) -> str:
     said = request.answer or (str(request.error) if request.error else "none")
     who = f"{now.name if now else 'no member'} holds the leader lock"
     return (
-        f"{chosen.candidate} is not accepting writes after {wait:g} s, and {who}. Response from Patroni: {said}. "
+        f"{chosen.candidate} is not accepting writes after {wait:g} s ({who}). Response from Patroni: {said}. "
         "Check journalctl -u patroni on the old leader and the candidate, then retry the switchover."
     )
 

@@ -77,7 +77,7 @@ actions:
   returned: success
   sample: [create]
 missing:
-  description: Repositories that were missing the stanza, identified by number.
+  description: Index of each repository that was missing the stanza.
   type: list
   elements: int
   returned: success

@@ -22,7 +22,7 @@ description:
   - V(armed) starts the systemd unit without pausing the pools. The unit waits up to O(arm) seconds for another process to pause the pools,
     and is then responsible for resuming them. Use this with M(holdfast.persistence.patroni_switchover), which pauses all load balancers
     simultaneously.
-  - Clients that use session pooling are disconnected once all other transactions have finished. If they reconnect, they are queued.
+  - Clients that use session pooling are disconnected once the transaction pools have drained. If they reconnect, they are queued.
   - If the pools do not drain within O(pause_timeout), the module cancels the pause and fails, listing the busy pools. It also fails if
     the pools are already paused.
   - Requires root privileges and the helper script installed by the C(pgbouncer) role. To query pool status, use

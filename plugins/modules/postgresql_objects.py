@@ -110,7 +110,8 @@ requirements:
 attributes:
   check_mode:
     description: >-
-      Tests privilege changes and scripts in transactions that are rolled back. This is skipped if any roles or databases do not exist yet.
+      Tests privilege changes and scripts in transactions that are rolled back. The test is skipped if a
+      role or database does not exist yet.
     support: full
   diff_mode:
     description: Lists the changes.
@@ -205,7 +206,7 @@ class Reconciler:
         existing = {row["datname"]: row for row in session.query(DATABASES)}
         if shadowed := sorted(existing.keys() & params["reserved_names"]):
             raise Refusal(
-                f"The databases {', '.join(shadowed)} exist in PostgreSQL, but PgBouncer maps these names to other databases",
+                f"These databases exist in PostgreSQL, but PgBouncer maps their names to other databases: {', '.join(shadowed)}",
                 "Rename the databases or the pools (pgbouncer_read_only_databases, pgbouncer_databases).",
             )
         query = ROLES.format(attributes=", ".join(objects.ATTRIBUTES.values()))

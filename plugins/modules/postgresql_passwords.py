@@ -198,7 +198,9 @@ def differing(cursor: Any, requested: dict[str, str], check_mode: bool) -> list[
     found = dict(cursor.fetchall())
     missing = sorted(set(requested) - set(found))
     if missing and not check_mode:
-        raise Refusal(f"The roles {', '.join(missing)} do not exist, so nothing was changed. Run site.yml first.")
+        raise Refusal(
+            f"Nothing was changed because these roles do not exist: {', '.join(missing)}. Run site.yml first."
+        )
     return [name for name, password in requested.items() if not matches(found.get(name), password)]
 
 

@@ -162,7 +162,7 @@ shards:
       description: Primary node of the shard.
       type: str
     source:
-      description: The server that the shard is backed up from.
+      description: Source server for the shard's backup.
       type: str
 """
 

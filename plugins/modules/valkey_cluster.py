@@ -71,7 +71,7 @@ options:
   balance:
     description:
       - Whether to rebalance slots according to the weights.
-      - If V(false), the module only assigns unowned slots and migrates slots that cannot remain on their current node.
+      - If V(false), the module only assigns unowned slots and performs required migrations, such as draining a node before removal.
     type: bool
     default: true
   forget_failed:
@@ -169,13 +169,13 @@ migration:
   type: str
   sample: keys
 notes:
-  description: Notable events during the run, such as aborted migration jobs.
+  description: Informational messages, for example about aborted migration jobs.
   returned: always
   type: list
   elements: str
   sample: []
 keys_per_second:
-  description: Rate at which keys were moved.
+  description: Number of keys migrated per second.
   returned: always
   type: float
   sample: 512.4

@@ -3,13 +3,13 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Remove a failed host's nodes from a Valkey cluster."""
+"""Remove the nodes of a failed host from a Valkey cluster."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: valkey_forget
-short_description: Remove a failed host's nodes from a Valkey cluster
+short_description: Remove the nodes of a failed host from a Valkey cluster
 version_added: 0.2.0
 author:
   - The holdfast.persistence authors (@holdfast)
@@ -81,7 +81,7 @@ seealso:
 """
 
 EXAMPLES = r"""
-- name: Remove a failed host's nodes
+- name: Remove the nodes of a failed host
   holdfast.persistence.valkey_forget:
     nodes:
       - {address: 198.18.0.11, port: 7001}

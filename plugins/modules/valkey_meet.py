@@ -153,7 +153,7 @@ def reach(fleet: Fleet, items: Sequence[Mapping[str, Any]]) -> tuple[list[Endpoi
     silent += [f"{trouble.endpoint}: {trouble.problem}" for trouble in errors.values()]
     if not there:
         raise Refusal(
-            f"None of the nodes is reachable: {'; '.join(silent)}",
+            f"No nodes are reachable: {'; '.join(silent)}",
             "Check that the servers are running, then try again.",
         )
     return there, silent

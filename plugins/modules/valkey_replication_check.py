@@ -161,13 +161,13 @@ findings:
       description: The affected node, host, zone or slots.
       type: str
     found:
-      description: The observed state.
+      description: The state observed by the check.
       type: str
     allowed:
       description: The expected state.
       type: str
     remedy:
-      description: The suggested fix.
+      description: The recommended action.
       type: str
 worst:
   description: The highest severity, or null if there are no findings.

@@ -14,14 +14,14 @@ version_added: 0.2.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
-  - Restores a backup created by M(holdfast.persistence.valkey_backup) into a running cluster. The number of shards can differ from that of
-    the backup, because each key is sent to the current owner of its slot.
+  - Restores a backup created by M(holdfast.persistence.valkey_backup) into a running cluster. The shard counts do not have to
+    match, because each key is sent to the current owner of its slot.
   - The module loads the backup files into temporary local servers, each listening only on a private Unix socket, and copies the keys from
     there to the cluster. TTLs and functions are restored along with the keys. Users and settings are managed through the inventory and are
     not restored.
   - After the restore, the module verifies the key count. It also checks the values and expiration times of a random sample of keys.
   - The restore can safely be interrupted at any point. Progress is saved alongside the backups, so the next run can resume or roll back.
-  - Before changing anything, the module checks SHA-256 checksums, version compatibility, available memory and slot coverage.
+  - Before changing anything, the module verifies SHA-256 checksums, version compatibility, available memory and slot coverage.
 options:
   nodes:
     description: Seed nodes in C(address:port) format. The first reachable node is used to discover the rest of the cluster.
@@ -89,7 +89,7 @@ seealso:
 """
 
 EXAMPLES = r"""
-- name: Restore the newest backup into an empty cluster
+- name: Restore the latest backup into an empty cluster
   holdfast.persistence.valkey_restore:
     nodes: [198.18.0.11:7001, 198.18.0.12:7001, 198.18.0.13:7001]
     cluster: orders

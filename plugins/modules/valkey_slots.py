@@ -44,7 +44,7 @@ options:
     description:
       - Primaries to drain. Their slots are migrated to other primaries, but the nodes remain in the cluster. With Valkey's default of
         C(cluster-allow-replica-migration yes), a drained primary automatically becomes a replica of another primary.
-      - Unless O(weights) is set, the other primaries keep their slots. Replicas in this list are ignored.
+      - Unless O(weights) is set, unlisted primaries keep their slots. Replicas in this list are ignored.
     type: list
     elements: str
   pins:
@@ -160,13 +160,13 @@ migration:
   type: str
   sample: keys
 notes:
-  description: Notable events during the run, such as aborted migration jobs.
+  description: Informational messages, for example about aborted migration jobs.
   returned: always
   type: list
   elements: str
   sample: []
 keys_per_second:
-  description: Rate at which keys were moved.
+  description: Number of keys migrated per second.
   returned: always
   type: float
   sample: 512.4

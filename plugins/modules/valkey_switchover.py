@@ -9,7 +9,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: valkey_switchover
-short_description: Perform a switchover of a Sentinel-managed Valkey primary
+short_description: Switch over a Sentinel-managed Valkey primary
 version_added: 0.3.0
 author:
   - The holdfast.persistence authors (@holdfast)

@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 # Sets __found_host to the first reachable host in __find_among, so that delegated tasks still work when a host is down.
-- name: Prepare for delegation
+- name: Prepare to delegate tasks to other hosts
   ansible.builtin.import_tasks: prepare_delegation.yml
 
 - name: Ping the candidate hosts

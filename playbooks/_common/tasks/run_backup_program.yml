@@ -4,7 +4,7 @@
 # Failing here would end the playbook before `restorer` is dropped, so the error is saved in __program_failure for _common/backup_result.yml.
 - name: Run holdfast-backup
   block:
-    - name: Run the command
+    - name: Run holdfast-backup
       holdfast.persistence._backup_command:
         arguments: ["{{ __program_command }}"]
         # The password is set on every reachable member, but the first member may be down.

@@ -40,7 +40,7 @@
         name: keepalived.service
         state: started
 
-    - name: Cancel the fallback timer
+    - name: Cancel the keepalived restart timer
       ansible.builtin.systemd_service:
         name: holdfast-keepalived-back.timer
         state: stopped

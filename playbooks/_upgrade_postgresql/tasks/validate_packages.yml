@@ -7,7 +7,7 @@
     __postgresql_version: "{{ __upgrade.new.version | string }}"
   register: __new_packages
 
-- name: Check package availability and Patroni and pgBackRest compatibility
+- name: Check that the new version is available and compatible with Patroni and pgBackRest
   ansible.builtin.assert:
     that: (__unavailable + __unmet) | length == 0 and __new_packages.source_error is not defined
     fail_msg: >-

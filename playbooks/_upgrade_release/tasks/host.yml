@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 # Upgrades __release_host with its cluster services stopped. All hosts run these tasks in lockstep.
-- name: Stop the Valkey primary rebalancing timer
+- name: Stop the timer that rebalances Valkey primaries
   holdfast.persistence._service:
     units:
       - name: valkey-respread.timer

@@ -59,7 +59,7 @@ def check(expression: str) -> str:
     words = expression.split()
     if not words or not expression.isascii() or not expression.isprintable():
         raise Refusal(
-            f"{expression!r} is not a valid calendar expression (for example, 'daily', '03:30' or 'Sun *-*-* 01:00')"
+            f"{expression!r} is not a valid calendar expression; expected a value such as 'daily', '03:30' or 'Sun *-*-* 01:00'"
         )
     normal = " ".join(words)
     try:
@@ -125,7 +125,7 @@ def _check_component(name: str, text: str) -> None:
         value, slash, step = part.partition("/")
         low, high = _LIMITS[name]
         if slash and not _is_step(step, name):
-            raise Refusal(f"the {name} step {step!r} is not a positive number")
+            raise Refusal(f"step {step!r} in the {name} field is not a positive number")
         ends = value.split("..")
         numbers = [_number(end, name) for end in ends]
         if len(numbers) > 2 or not all(low <= number <= high for number in numbers):

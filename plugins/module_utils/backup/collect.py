@@ -262,7 +262,7 @@ def findings(context: Context, collected: Collected, found_jobs: Sequence[Mappin
                     name,
                     " ".join(problem.split())[:400],
                     "a readable repository",
-                    "Check that the repository is reachable and that its key is correct.",
+                    "Check that the repository is reachable and that its credentials and passphrase are correct.",
                 )
             )
     for fault in collected.faults:

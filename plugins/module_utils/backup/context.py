@@ -166,7 +166,8 @@ def require_space(path: str, needed: int, why: str) -> None:
         free = shutil.disk_usage(path).free
     except OSError as error:
         raise Refusal(
-            f"Cannot write to {path}: {error.strerror}. Nothing was started. Check the mount and free disk space, or change backup_dir"
+            f"Cannot write to {path}: {error.strerror}. Nothing was started. "
+            "Check that the disk is mounted and has free space, or change backup_dir"
         ) from error
     if free < needed:
         raise Refusal(

@@ -41,7 +41,7 @@ def run(drills: Mapping[str, Drill], context: Context, job: Job) -> Result:
     if not engines:
         raise Refusal(
             "There is nothing to restore because none of this host's backup jobs support restore drills",
-            "Check backup_jobs and the backup inventory group",
+            "Check backup_jobs and the 'backup' group in the inventory",
         )
     seen: list[Seen] = []
     missing: list[str] = []

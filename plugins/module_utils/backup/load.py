@@ -99,7 +99,7 @@ def load(
     ):
         raise Refusal(
             f"The logical slots {slots} would remain attached to the replaced database {into}. Nothing was changed",
-            "Set restore_into, or first drop them with `state: absent` in patroni_logical_slots",
+            "Set restore_into, or drop the slots with `state: absent` in patroni_logical_slots",
         )
     if check:
         return {"database": into, "replaces": used}
@@ -301,7 +301,7 @@ def _require_children(server: Server, database: str, tables: Sequence[str]) -> N
         children = server.query(_CHILDREN.format(table=literal(qualified(table))), database).splitlines()
         if missing := [child for child in children if child not in tables or child.startswith("_timescaledb_")]:
             raise Refusal(
-                f"The rows of {table} are stored in other tables, such as {missing[0]}. Nothing was changed",
+                f"The rows of {table} are stored in child tables, such as {missing[0]}. Nothing was changed",
                 "Restore the whole database under another name (restore_into), and copy the rows from there",
             )
 

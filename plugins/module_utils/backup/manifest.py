@@ -113,7 +113,7 @@ def seconds(text: str) -> float:
     try:
         moment = datetime.datetime.fromisoformat(re.sub(r"[zZ]$", "+00:00", text))
     except ValueError as error:
-        raise Refusal(f"{text!r} is not a valid timestamp (for example, 2026-01-31T12:00:00Z)") from error
+        raise Refusal(f"{text!r} is not a valid timestamp; expected a value such as 2026-01-31T12:00:00Z") from error
     if moment.tzinfo is None:
         raise Refusal(f"{text!r} has no UTC offset")
     return moment.timestamp()

@@ -180,7 +180,7 @@ class Target:
         ):
             shutil.rmtree(partial)
             raise Refusal(
-                f"Backup {label} in {self.name} has {'an invalid' if keyed else 'no'} {KEYED_DIGEST}. It was either modified or "
+                f"Backup {label} in {self.name} has {'an invalid' if keyed else 'no'} {KEYED_DIGEST}. Either it was modified, or it was "
                 f"uploaded without the current offsite_{self.name} secret",
                 "Fetch another copy, or use --trust if you are sure that this one is authentic",
             )

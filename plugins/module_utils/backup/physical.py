@@ -37,7 +37,7 @@ def run(context: Context, job: Job) -> Result:
     repositories = {item["name"]: item for item in own(context)}
     wanted = job.options.get("repositories") or list(repositories)
     if unknown := set(wanted) - set(repositories):
-        raise Refusal(f"No repository named {', '.join(sorted(unknown))} is configured for backups on this host")
+        raise Refusal(f"This host is not configured to back up to repository {', '.join(sorted(unknown))}")
     labels, stored, errors = [], 0, []
     protected: list[str] = []
     for name in wanted:

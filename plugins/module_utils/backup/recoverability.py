@@ -42,7 +42,7 @@ def check(catalog: Catalog, number: int, name: str, reported: int) -> Iterator[F
     lacks_history = timeline not in archive or not archive[timeline].history_archived
     if lacks_history and any(backup.stop_timeline < timeline for backup in backups):
         file = timelines.history_name(timeline)
-        found = f"the archive is missing {file}, so earlier backups cannot be rolled forward to the primary's timeline"
+        found = f"the archive is missing {file}, so earlier backups cannot be rolled forward to the current timeline"
         remedy = (
             f"Fix WAL archiving, then push pg_wal/{file} from the primary with `pgbackrest archive-push`. {_BACK_UP}"
         )
@@ -64,10 +64,13 @@ def check(catalog: Catalog, number: int, name: str, reported: int) -> Iterator[F
                 "backup_archive_gap", "critical", name, found, "no missing WAL since the latest backup", _BACK_UP
             )
         else:
-            remedy = "You cannot recover to a point between the WAL gap and the next backup. This finding clears when older backups expire."
+            remedy = (
+                "You cannot recover to a point between the WAL gap and the next backup. "
+                "This finding clears when the backups taken before the gap expire."
+            )
             yield Finding("backup_archive_gap", "info", name, found, "no gap", remedy)
     if reported and (foreign := timelines.foreign(archive, timeline)):
-        found = f"another server has archived timeline {', '.join(map(str, foreign))}; the primary is on {timeline}"
+        found = f"another server has archived timeline {', '.join(map(str, foreign))}, but the primary is on timeline {timeline}"
         remedy = (
             "Disable archiving on that server, then remove its timeline from the archive (docs/runbooks/archiving.md)."
         )

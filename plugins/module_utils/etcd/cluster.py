@@ -160,7 +160,7 @@ def no_answer(error: Exception) -> Finding:
         "etcd",
         str(error),
         "a response",
-        "Check etcd.service on all members. Members cannot respond without quorum.",
+        "Check etcd.service on all members. Without quorum, even running members cannot respond.",
     )
 
 
@@ -199,7 +199,7 @@ def _evaluate_members(cluster: Cluster) -> Iterable[Finding]:
 def _evaluate_quorum(cluster: Cluster) -> Iterable[Finding]:
     voters = len(cluster.voters)
     up = sum(1 for member in cluster.voters if member.status is not None)
-    found = f"{up} of {voters} voters are responding (quorum is {cluster.quorum})"
+    found = f"{up} of {voters} voting members are responding (quorum is {cluster.quorum})"
     if cluster.margin < 0:
         remedy = (
             "Recover the failed members. Without quorum, Patroni either demotes the primary or enters failsafe mode."

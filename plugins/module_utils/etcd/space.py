@@ -46,12 +46,12 @@ def plan(cluster: Cluster, quota: int) -> tuple[Step, ...]:
     corrupt = [alarm.member_id for alarm in cluster.alarms if alarm.kind == "CORRUPT"]
     if corrupt:
         names = ", ".join(m.label for m in cluster.members if m.member_id in corrupt)
-        raise Refusal(f"{names} has inconsistent data (CORRUPT alarm). Replace that member first")
+        raise Refusal(f"etcd reports inconsistent data on {names} (CORRUPT alarm). Replace each affected member first")
     silent = [f"{m.label} ({m.error or 'never started'})" for m in cluster.members if m.status is None]
     if silent:
         raise Refusal(
             f"{', '.join(silent)} did not respond. All members must be defragmented, or the alarm will recur. "
-            "Start the member, or remove it with remove_node.yml"
+            "Start each unresponsive member, or remove it with remove_node.yml"
         )
     leader = cluster.leader
     # Defragmentation blocks a member, so do the leader last.

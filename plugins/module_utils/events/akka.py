@@ -151,7 +151,7 @@ def parse(rows: Sequence[Mapping[str, Any]], mapping: str, schema: str, snapshot
         )
     tags = [row for row in rows if (row["schema"], row["name"]) == (schema, "tags")] if mapping == "default" else []
     if tags and "ordering_id" not in [column["name"] for column in tags[0]["columns"]]:
-        raise Refusal(f"{schema}.tags has no column ordering_id, so it is not an Akka.Persistence.Sql table.")
+        raise Refusal(f"{schema}.tags has no ordering_id column, so it is not an Akka.Persistence.Sql table.")
     if not journal["sequence"]:
         raise Refusal(f"{schema}.{names.journal}.ordering has no sequence, so actors cannot write to the journal.")
     return Journal(

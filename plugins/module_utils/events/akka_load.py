@@ -290,7 +290,7 @@ def _batch(staged: _Stage, first: int) -> None:
             ) from error
         if error.state == "23505":
             raise Refusal(
-                f"An actor wrote to the journal while its events were being imported from {staged.archive.name} ({error}). "
+                f"An actor wrote to the journal while that actor's events were being imported from {staged.archive.name} ({error}). "
                 "The current batch was rolled back, and earlier batches are intact",
                 "Stop the actors, then retry the import.",
             ) from error

@@ -66,7 +66,7 @@ class Account:
     def __enter__(self) -> Account:
         way = self._way
         if bool(way.connection_string) == bool(way.account):
-            raise Refusal("Specify either a connection string or an account name, but not both.")
+            raise Refusal("Specify either a connection string or an account name, not both.")
         if LACKING:
             raise Refusal(
                 f"The Python module {LACKING} is not installed for {sys.executable}",
@@ -83,7 +83,9 @@ class Account:
                 self._blobs = ContainerClient(hosts[1], way.container, credential=credential)
         except ValueError as error:
             # The SDK's error message may contain the connection string.
-            raise Refusal("The storage account connection string is malformed or contains an invalid name.") from error
+            raise Refusal(
+                "The storage account connection string is malformed, or an account, table or container name is invalid."
+            ) from error
         try:
             # Check access first: an archive started with a mistyped name would block the corrected run.
             next(self.keys(["PartitionKey eq ''"]), None)

@@ -182,7 +182,7 @@ def _left(path: str, label: str, order: Order) -> _Spool | None:
     if state["asked"] != order.reported:
         raise Refusal(
             f"{path} already contains unimported events from a different table or mapping",
-            "Import it, delete it, or choose another archive name.",
+            "Import or delete the existing archive, or choose another archive name.",
         )
     parts = [Part(**{**part, "columns": tuple(part["columns"])}) for part in state["parts"]]
     parts = [part for part in parts if part.role in ("journal", "tags", "proofs")]

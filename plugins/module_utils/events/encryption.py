@@ -30,7 +30,7 @@ def recipients(given: Iterable[str]) -> tuple[str, ...]:
     for number, text in enumerate(listed, 1):
         if not _RECIPIENT.fullmatch(text):
             raise Refusal(
-                f"Recipient {number} is not an age public key. Expected age1 followed by 58 letters and digits",
+                f"Recipient {number} is not an age public key. Expected 'age1' followed by 58 alphanumeric characters",
                 "Use the output of `age-keygen -y FILE`.",
             )
     return tuple(sorted(set(listed)))
@@ -55,8 +55,8 @@ def require_identity(archive: Archive, folder: str, identity: str) -> None:
     smallest = min((os.path.join(folder, part.file) for part in archive.parts), key=os.path.getsize)
     if finished(_age("--decrypt", "--identity=-", f"--output={os.devnull}", smallest), identity).returncode:
         raise Refusal(
-            f"{whose}, and the identity cannot decrypt it. Nothing was written",
-            "Provide an unencrypted age-keygen identity for one of the recipients.",
+            f"{whose}, and the supplied identity cannot decrypt it. Nothing was written",
+            "Provide an unencrypted age identity for one of the recipients.",
         )
 
 

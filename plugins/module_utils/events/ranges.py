@@ -51,7 +51,9 @@ def moment(name: str, text: str) -> str:
     try:
         found = datetime.datetime.fromisoformat(text.strip().replace("Z", "+00:00").replace("z", "+00:00"))
     except ValueError:
-        raise Refusal(f"{name} is {text!r}. Expected a timestamp such as 2026-01-31T12:00:00Z.") from None
+        raise Refusal(
+            f"{name} is {text!r}, which cannot be parsed. Expected a timestamp such as 2026-01-31T12:00:00Z."
+        ) from None
     if found.tzinfo is None:
         raise Refusal(
             f"{name} is {text!r}, which has no UTC offset. Expected a timestamp such as 2026-01-31T12:00:00Z."
@@ -65,7 +67,7 @@ def selection(
     """Validate user options and build a Selection. Raises Refusal."""
     made = Selection(moment("since", since), moment("until", until), tuple(tenants), tuple(types), archived)
     if made.since and made.until and made.since >= made.until:
-        raise Refusal(f"since ({made.since}) must be earlier than until ({made.until}).")
+        raise Refusal(f"'since' ({made.since}) must be earlier than 'until' ({made.until}).")
     if archived not in ARCHIVED:
         raise Refusal(f"archived is {archived!r}. Choose from {', '.join(ARCHIVED)}.")
     return made

@@ -88,7 +88,7 @@ def carried_conflicts(shape: Shape, table: Table, names: Sequence[str], append: 
     if append and "seq_id" in names:
         found["its seq_id column may reference events, which append mode renumbers"] = lacking
     if table.key and set(table.key) <= set(names):
-        found["the store has different rows with the same keys"] = (
+        found["the store has rows with the same keys but different values"] = (
             f"SELECT 1 FROM ({lacking}) a JOIN {shape.qualified(table.name)} t ON {_same(table.key)}"
         )
     return found

@@ -92,7 +92,7 @@ def _unfit_store(target: Target, outcome: Outcome) -> str:
         if session.ask(f"SELECT EXISTS (SELECT 1 FROM {shape.qualified(table.name)})") == "t":
             return f"the store already has documents ({table.name})"
     if reported := target.progress():
-        return f"the store already has projection progress ({reported})"
+        return f"the store has already recorded projection progress ({reported})"
     if outcome.conflicts:
         return "streams were skipped"
     if session.count(f"SELECT count(*) FROM {shape.qualified(shape.events.name)}") > outcome.present:

@@ -269,7 +269,7 @@ def _lanes(
         if tenants.get(tenant) != suffix:
             raise Refusal(
                 f"{schema}.{name} is the partition for tenant {tenant}, but {TENANT_PARTITIONS} maps that tenant to "
-                f"{tenants.get(tenant) or 'no partition'}. Repair the partitions from the application first."
+                f"{tenants.get(tenant) or 'no partition'}. Use the application to repair the partitions first."
             )
         sequence = f"{SEQUENCE}_{suffix}"
         if sequence not in sequences:
@@ -296,13 +296,13 @@ def require_known(shape: Shape, carried: Sequence[str]) -> tuple[Table, ...]:
     if unknown:
         raise Refusal(
             f"Schema {shape.schema} contains unrecognized tables: {', '.join(unknown)}. Nothing was written. "
-            "List them in `carry` to export all their rows unchanged."
+            "Add them to the carry option to export all their rows unchanged."
         )
     there = {table.name for table in shape.other}
     absent = [name for name in carried if name not in there]
     if absent:
         raise Refusal(
-            f"Remove {', '.join(absent)} from the carry option. This option accepts only unrecognized mt_* tables in schema {shape.schema}."
+            f"Remove {', '.join(absent)} from the carry option, which is only for nonstandard mt_* tables in schema {shape.schema}."
         )
     return shape.other
 

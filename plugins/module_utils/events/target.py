@@ -188,7 +188,7 @@ def evaluate(shape: Shape, archive: Archive) -> dict[str, tuple[str, ...]]:
     if lacking:
         raise Refusal(
             f"Schema {shape.schema} is incompatible with archive {archive.name}: {'; '.join(lacking)}. Nothing was written. "
-            "Start the application to create the tables, then retry. Use the source's settings and Marten version (or newer)."
+            "Start the application to create the tables, then retry. Use the source's settings and the same or a newer Marten version."
         )
     return columns
 
@@ -236,7 +236,7 @@ def require_quiet(session: Session, shape: Shape, desired: DesiredState) -> None
         raise Refusal(
             f"A projection daemon appears to be active in this database: advisory locks are held by {reported}. "
             "The daemon would permanently skip events that have not been imported yet. Nothing was written. "
-            "Stop the daemons, or add unrelated locks to accept_locks."
+            "Stop the daemons, or add the locks to accept_locks if they are unrelated."
         )
     heartbeat = marten.heartbeat_query(shape)
     alive = session.rows(heartbeat) if heartbeat else []

@@ -49,7 +49,7 @@ def ids(desired: DesiredFile) -> tuple[int, int]:
     except KeyError as error:
         raise Refusal(
             f"Cannot set the owner of {desired.path} to {desired.owner}:{desired.group}: the user or group does not exist",
-            "Install the package that creates this user first.",
+            "First install the package that creates this user.",
         ) from error
 
 

@@ -99,7 +99,7 @@ def plan(hosts: Mapping[str, Host], defaults: Mapping[str, Any]) -> Part:
             AREA,
             "lost",
             "valkey_instances",
-            f"{name}:{server['port']} is not part of a cluster. Only clusters are exported.",
+            f"{name}:{server['port']} is not part of a cluster. Standalone servers cannot be exported.",
         )
         for name, host in hosts.items()
         for server in host.valkey
@@ -130,7 +130,7 @@ def _view(servers: list[tuple[str, Mapping[str, Any]]], hosts: Mapping[str, Host
             first, port = servers[0][0], servers[0][1]["port"]
             raise Refusal(
                 f"{first}:{port} and {name}:{server['port']} belong to different Valkey clusters",
-                "Specify the hosts of a single cluster.",
+                "Specify only hosts that belong to the same cluster.",
             )
     seen = {node.id for view in views for node in view.nodes if node.myself}
     missing = [_where(node) for node in views[0].nodes if node.id not in seen and not node.failed and node.has_address]
@@ -299,11 +299,11 @@ def _server_notes(servers: list[tuple[str, Mapping[str, Any]]]) -> list[Note]:
     note(
         "decide",
         "valkey_settings",
-        "Login failed, so settings were read from files and do not include runtime changes.",
+        "Login failed, so settings were read from the configuration files and do not include runtime changes.",
         blind,
     )
     modules = [name for name, server in where.items() if "loadmodule" in server["declared"]]
-    note("decide", "valkey_settings", "Loaded modules must be installed on every host.", modules)
+    note("decide", "valkey_settings", "Install the modules listed in loadmodule on every host.", modules)
     return notes
 
 
@@ -351,7 +351,7 @@ def _users(
                     AREA,
                     "secret",
                     "valkey_previous_passwords",
-                    f"{user['name']} has {user['passwords']} passwords. List all but the newest here.",
+                    f"{user['name']} has {user['passwords']} passwords. List the older ones in this variable.",
                 )
             )
         if user["nopass"]:
@@ -470,7 +470,7 @@ def _weights(view: View) -> tuple[dict[str, float], list[Note]]:
     if not counts or max(counts.values()) - min(counts.values()) <= 1:
         return {}, []
     even = ranges.SLOT_COUNT / len(counts)
-    text = "Slots are unevenly distributed. Keep the exported weights to roughly preserve this, or remove them to have site.yml rebalance."
+    text = "Slots are unevenly distributed. Keep the exported weights for a similar distribution, or remove them so site.yml rebalances."
     return {node: round(count / even, 3) for node, count in counts.items()}, [
         Note(AREA, "decide", "valkey_instances", text)
     ]

@@ -9,9 +9,9 @@ from dataclasses import dataclass
 # These errors mean that the setting cannot be changed here: the container mounts it read-only, it is not namespaced,
 # or the kernel does not support it. Any other error (EINVAL) indicates an invalid value.
 REFUSALS = {
-    errno.EROFS: "read-only on this machine",
-    errno.EACCES: "not permitted on this machine",
-    errno.EPERM: "not permitted on this machine",
+    errno.EROFS: "read-only on this host",
+    errno.EACCES: "not permitted on this host",
+    errno.EPERM: "not permitted on this host",
     errno.ENOENT: "not supported by this kernel",
 }
 

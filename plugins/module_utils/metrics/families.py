@@ -28,11 +28,11 @@ HOST = {
     ),
     "holdfast_unit_active": Family("Whether a managed systemd unit is active.", ("unit",)),
     "holdfast_filesystem_avail_bytes": Family(
-        "Available space on a file system that node exporter cannot access.",
+        "Available file system space, for mounts that node_exporter cannot access.",
         ("device", "mountpoint"),
     ),
     "holdfast_filesystem_size_bytes": Family(
-        "Size of a file system that node exporter cannot access.", ("device", "mountpoint")
+        "File system size, for mounts that node_exporter cannot access.", ("device", "mountpoint")
     ),
     "holdfast_certificate_end_timestamp_seconds": Family(
         "Unix timestamp at which the certificate expires, accurate to within one day.", ("file",)
@@ -47,24 +47,24 @@ HOST = {
     "holdfast_postgresql_standbys_needed": Family("Number of standbys required to acknowledge a commit."),
     "holdfast_postgresql_standbys_streaming": Family("Number of streaming standbys in synchronous_standby_names."),
     "holdfast_postgresql_archive_waiting": Family("Number of WAL files waiting to be archived on this primary."),
-    "holdfast_postgresql_archived_timestamp_seconds": Family("Unix timestamp of the last successful WAL archival."),
+    "holdfast_postgresql_archived_timestamp_seconds": Family("Unix timestamp at which a WAL file was last archived."),
     "holdfast_postgresql_slot_active": Family("Whether a replication slot on this primary is active.", ("slot",)),
     "holdfast_postgresql_slot_retained_bytes": Family("WAL retained by a replication slot on this primary.", ("slot",)),
     "holdfast_postgresql_xid_age": Family("Age of the database's oldest unfrozen transaction ID.", ("database",)),
     "holdfast_postgresql_lag_bytes": Family("Replay lag behind the leader, in bytes.", ("member",)),
     "holdfast_postgresql_lag_seconds": Family("Replay lag behind the leader, in seconds.", ("member",)),
     "holdfast_postgresql_statement_seconds_total": Family(
-        "Total execution time of each of the top ten statements.",
+        "Total execution time per statement (top ten only).",
         ("database", "user", "queryid"),
         counts=True,
     ),
     "holdfast_postgresql_blocked_sessions": Family("Number of sessions waiting for a lock."),
     "holdfast_postgresql_oldest_transaction_seconds": Family("Age of the oldest open transaction."),
-    "holdfast_postgresql_bloat_bytes": Family("Estimated bloat of the ten most bloated tables.", ("database", "table")),
+    "holdfast_postgresql_bloat_bytes": Family("Estimated bloat per table (top ten only).", ("database", "table")),
     "holdfast_guard_out": Family(
-        "Whether the guard has stopped Patroni on this host because PostgreSQL or a disk is unhealthy."
+        "Whether the guard agent has stopped Patroni on this host because PostgreSQL or a disk is unhealthy."
     ),
-    "holdfast_guard_left": Family("Number of times the guard took this host out of service in the last hour."),
+    "holdfast_guard_left": Family("Number of times the guard agent took this host out of service in the last hour."),
     "holdfast_fencing_silent": Family("Whether this host is voting to fence an unresponsive primary host."),
     "holdfast_route_up": Family("Whether a server is reachable through this load balancer port.", ("port",)),
     "holdfast_route_seconds": Family("Time to connect and run a query through this load balancer port.", ("port",)),
@@ -80,7 +80,7 @@ HOST = {
     "holdfast_valkey_up": Family("Whether the Valkey server is responding.", ("port",)),
     "holdfast_valkey_cluster_ok": Family("Whether the Valkey server reports the cluster state as ok.", ("port",)),
     "holdfast_valkey_primary": Family("Whether the Valkey server is a primary that owns slots.", ("port",)),
-    "holdfast_valkey_slots": Family("Number of slots assigned to the Valkey server.", ("port",)),
+    "holdfast_valkey_slots": Family("Number of hash slots assigned to the Valkey server.", ("port",)),
     "holdfast_valkey_link_up": Family(
         "Whether a replica's link to its primary is up. Always 1 on a primary.", ("port",)
     ),

@@ -73,4 +73,8 @@ def ask_members(config: Mapping[str, Any], urls: Iterable[str], timeout: float) 
             return View(parse_cluster(client.get("/cluster")), is_synchronous(client.get("/config")))
         except (PatroniError, Refusal) as error:
             problem = error
-    raise PatroniError("/cluster", f"no other member responded ({problem or 'none found'})", "Check the other hosts")
+    raise PatroniError(
+        "/cluster",
+        f"no other member responded ({problem or 'none found'})",
+        "Check that the other members are running and reachable",
+    )

@@ -78,5 +78,5 @@ def evaluate(directory: DataDirectory, cluster_name: str, version: str, system_i
 
 
 def _foreign(path: str, found: str, allowed: str) -> Refusal:
-    remedy = "Nothing was changed. Move or rename the directory if its data is not needed, or check cluster_name and the target host."
+    remedy = "Nothing was changed. Check cluster_name and the target host. Move or rename the directory if its data is not needed."
     return Refusal(f"{path} {found}. Expected {allowed}", remedy)

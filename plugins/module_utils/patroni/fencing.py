@@ -90,7 +90,7 @@ def refusal(status: int | None, answered: bool, leader: Leader, after: Leader | 
     if answered:
         return f"the fencing command succeeded, but {leader.name} is still responding"
     if after != leader:
-        return f"{leader.name} no longer holds the original leader lock"
+        return f"{leader.name} lost the leader lock during fencing"
     return ""
 
 

@@ -84,7 +84,7 @@ def obstacle(cluster: Cluster, name: str, synchronous: bool, sick: Collection[st
     reported unhealthy by their guards, and `token` names the member that has already stepped down, if any.
     """
     if token not in ("", name):
-        return f"{token} has already stepped down, and only one host may be out of service at a time"
+        return f"{token} is already out of service, and only one host may be down at a time"
     leader = cluster.leader
     if leader is None or leader.name != name:
         return f"this host is not the leader (current leader: {leader.name if leader else 'none'})"

@@ -149,7 +149,7 @@ def _reason(error: Exception) -> str:
 def _refused(url: str, method: str, status: int, text: bytes) -> PatroniError:
     remedies = {
         401: "The member rejected the restapi password from this host's /etc/patroni/config.yml. Run site.yml",
-        403: "The member rejected this address or certificate. Run the task on a host in the postgresql group",
+        403: "The member rejected this host's address or certificate. Run the task on a host in the postgresql group",
         409: "The configuration was modified concurrently. Rerun the playbook",
         502: "The configuration was not found in etcd. Check that the cluster has been bootstrapped",
         503: "Check that etcd is reachable and that the cluster has been bootstrapped",

@@ -57,7 +57,7 @@ def with_identifier(control: bytes, system_identifier: int) -> bytes:
             fields = struct.pack("=Q", system_identifier) + control[8:offset]
             return fields + _checksum(fields) + control[offset + 4 :]
     raise Refusal(
-        "The restored global/pg_control has an invalid checksum", "Set restore_label to clone from a different backup"
+        "The restored global/pg_control has an invalid checksum", "Choose a different backup with restore_label"
     )
 
 

@@ -461,7 +461,10 @@ class LocalHost:
         try:
             return State(**json.loads(text)) if text else State()
         except (ValueError, TypeError) as error:
-            raise Refusal(f"Cannot read {self._state_file}: {error}", "Inspect the file, then delete it") from error
+            raise Refusal(
+                f"Cannot read {self._state_file}: {error}",
+                "Check the file for signs of an unfinished restore, then delete it",
+            ) from error
 
     def save(self, state: State) -> None:
         make_folders(self.settings.state_dir)

@@ -81,7 +81,7 @@ class Directories:
             free = shutil.disk_usage(directory).free
             if needed[device] > free:
                 raise Refusal(
-                    f"The restore requires {needed[device] >> 20} MiB on the file system of {directory}, which has {free >> 20} MiB free",
+                    f"The restore requires {needed[device] >> 20} MiB on the file system containing {directory} ({free >> 20} MiB free)",
                     "Free disk space" + (", or overwrite the current data with restore_delta=true" if keep else ""),
                 )
 

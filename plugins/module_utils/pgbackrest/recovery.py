@@ -232,7 +232,7 @@ def _plan(catalog: Catalog, request: Request, backups: Sequence[Backup], members
         cause = f"segment {route.gaps[0]} is missing" if route.gaps else "the archive ends"
         raise Refusal(
             f"restore_target {target.value} is outside the archive: on timeline {number}, {cause} "
-            f"at LSN {format_lsn(route.end)}, archived {stamp(route.time)}",
+            f"at LSN {format_lsn(route.end)} (archived at {stamp(route.time)})",
             "Choose an earlier target, or set restore_type=latest",
         )
 
@@ -301,10 +301,13 @@ def _timeline(archive: timelines.Archive, request: Request, newest: Backup, memb
     if current in candidates and any(member.primary and member.timeline == current for member in members):
         return current
     if not candidates:
-        raise Refusal("The archive has no WAL for this cluster", "Check the repository's archive directory")
+        raise Refusal(
+            "The archive has no WAL for this cluster",
+            "Check that the repository's archive directory contains WAL files",
+        )
     if len(candidates) > 1:
         raise ChoiceRequired(
-            f"Multiple timelines are candidates for recovery: {_list(archive, candidates, members)}",
+            f"Recovery could follow more than one timeline: {_list(archive, candidates, members)}",
             "Choose one with restore_timeline",
         )
     return candidates[0]

@@ -263,7 +263,7 @@ def _back(state: State | None, hosts: Sequence[Host]) -> Decision:
     if state.delta and state.phase != PLANNED:
         raise Refusal(
             f"Restore {state.id} is a delta restore and has already overwritten the data on {state.host}",
-            "Rerun the restore with the same or a different target",
+            "Rerun the restore, changing the target if necessary",
         )
     names, best = _names(hosts), _most_advanced(hosts).name
     steps: dict[str, Sequence[str]] = {"finish": names}

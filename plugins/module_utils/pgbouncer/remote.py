@@ -109,7 +109,7 @@ class Pools:
                 problems.append(str(error))
         if problems:
             raise Refusal(
-                "Could not resume the pools, so they will stay paused until the pause times out: " + "; ".join(problems)
+                "Could not resume the pools, so they will stay paused until the timeout expires: " + "; ".join(problems)
             )
 
     def _resume(self, name: str, *, renew: bool) -> list[str]:

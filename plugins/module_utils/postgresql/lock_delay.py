@@ -100,4 +100,6 @@ def _keep(connect: Callable[[str], Any], database: str, locks: Sequence[Sequence
                 return
             # Exiting before the server starts the wait loop would release the locks.
             time.sleep(0.02)
-    raise Refusal(f"The session holding the advisory locks in {database} did not start within {CONNECT_SECONDS} s.")
+    raise Refusal(
+        f"Timed out after {CONNECT_SECONDS} s waiting for a session to hold the advisory locks in {database}."
+    )

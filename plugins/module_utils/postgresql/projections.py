@@ -40,6 +40,6 @@ def findings(where: str, rows: Iterable[tuple[str, int, float]]) -> Iterator[Fin
                 where,
                 f"projection {name} is stalled at event {number}, and the next event has been pending for {span(seconds)}",
                 f"at most {span(PATIENCE_SECONDS)}",
-                "Check the Marten daemon log. If an agent has stopped, restart the nodes. Otherwise, terminate the blocking "
+                "Check the Marten daemon log. If an agent has stopped, restart the application. Otherwise, terminate the blocking "
                 "transaction (docs/endpoints.md). If the projection is retired, delete its row from mt_event_progression.",
             )

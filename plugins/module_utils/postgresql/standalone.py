@@ -142,7 +142,7 @@ def _reachable(server: Server, certificate: str, accepted: Collection[str]) -> I
     if settings["ssl_cert_file"] not in (SNAKEOIL, certificate) and "certificate" not in accepted:
         yield (
             f"Clients may rely on the certificate {settings['ssl_cert_file']}, which would be replaced by one from the cluster's CA "
-            "(accept: certificate)"
+            "(override with adopt_accept: certificate)"
         )
     if settings["password_encryption"] != "scram-sha-256":
         yield f"password_encryption is {settings['password_encryption']}. Set it to scram-sha-256 and reload the server"
@@ -168,26 +168,33 @@ def _size(server: Server, target: Target) -> Iterator[str]:
 def _losses(server: Server, target: Target) -> Iterator[tuple[str, str]]:
     if server.unlogged:
         names = ", ".join(f"{count} in {database}" for database, count in sorted(server.unlogged.items()))
-        yield "unlogged", f"Unlogged tables will be empty after adoption: {names} (accept: unlogged)"
+        yield (
+            "unlogged",
+            f"Unlogged tables will be empty after adoption: {names} (override with adopt_accept: unlogged)",
+        )
     if server.altered:
         yield (
             "altered",
             f"ALTER SYSTEM settings ({', '.join(server.altered)}) would override the inventory. Move the values to "
-            "patroni_parameters and run ALTER SYSTEM RESET (accept: altered)",
+            "patroni_parameters and run ALTER SYSTEM RESET (override with adopt_accept: altered)",
         )
     if server.md5:
         yield (
             "md5",
-            f"The passwords for {', '.join(server.md5)} use md5, which the cluster does not support. Reset them (accept: md5)",
+            f"The passwords for {', '.join(server.md5)} use md5, which the cluster does not support. "
+            "Reset them (override with adopt_accept: md5)",
         )
     if server.slots:
-        yield "slots", f"The replication slots {', '.join(server.slots)} will not be migrated (accept: slots)"
+        yield (
+            "slots",
+            f"The replication slots {', '.join(server.slots)} will not be migrated (override with adopt_accept: slots)",
+        )
     other = {name for name, version in server.collations.items() if target.glibc and version != target.glibc}
     if other:
         yield (
             "collation",
             f"The collation version of {', '.join(sorted(other))} differs from the glibc version ({target.glibc}) on the cluster "
-            "hosts, so text indexes would have to be rebuilt (accept: collation)",
+            "hosts, so text indexes would have to be rebuilt (override with adopt_accept: collation)",
         )
 
 

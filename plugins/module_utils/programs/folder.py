@@ -54,7 +54,7 @@ def differences(path: str, requested: Mapping[str, str], build: Build) -> dict[s
         relative: compare(desired_of(path, relative, content), build.files.get(relative, Found())).reasons
         for relative, content in requested.items()
     }
-    found |= {relative: ("is not part of the build",) for relative in build.files if relative not in requested}
+    found |= {relative: ("is an unexpected file",) for relative in build.files if relative not in requested}
     return {relative: reasons for relative, reasons in sorted(found.items()) if reasons}
 
 
@@ -101,5 +101,5 @@ def diff_of(path: str, requested: Mapping[str, str], build: Build) -> str:
             lines.append(show(desired, found, compare(desired, found)))
         else:
             lines.append(f"# {path}/{relative} {reasons[0]}: deleted\n")
-    lines += [f"# {name} is an unused build of {path}: deleted\n" for name in build.others]
+    lines += [f"# Deleted {name}, an unused build of {path}\n" for name in build.others]
     return "".join(lines)

@@ -102,7 +102,11 @@ def tuned(options: Mapping[str, Any]) -> list[dict[str, str]]:
         raise Refusal(f"{TUNING} is missing", "Run site.yml.") from error
     with connect(options, "postgres", []) as session:
         rows = session.inspect(TUNED, list(record["reasons"]))
-    profile = {"name": "patroni_workload", "value": record["workload"], "reason": "the profile applied by site.yml"}
+    profile = {
+        "name": "patroni_workload",
+        "value": record["workload"],
+        "reason": "the tuning profile applied by site.yml",
+    }
     return [profile, *({**row, "reason": row["reason"] or record["reasons"][row["name"]]} for row in rows)]
 
 

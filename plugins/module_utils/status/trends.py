@@ -33,7 +33,7 @@ SERIES = (
     ("Replication lag", "bytes", "max(max_over_time(holdfast_postgresql_lag_bytes[5m]))"),
     ("Route latency", "seconds", "max(max_over_time(holdfast_route_seconds[5m]))"),
     ("Pool wait time", "seconds", "max(max_over_time(holdfast_pool_wait_seconds[5m]))"),
-    ("Valkey memory per server", "bytes", "max(max_over_time(holdfast_valkey_memory_used_bytes[5m]))"),
+    ("Valkey memory usage per server", "bytes", "max(max_over_time(holdfast_valkey_memory_used_bytes[5m]))"),
 )
 
 

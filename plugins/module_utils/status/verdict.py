@@ -88,7 +88,7 @@ def _hosts(hosts: Iterable[Model], certificate_days: tuple[int, int]) -> Iterato
                 "warning",
                 name,
                 f"package upgrades can restart services at any time ({'; '.join(host['restarted_by'])})",
-                "no service restarts outside update.yml",
+                "package upgrades restart services only during update.yml",
                 "Run site.yml. If the host has a custom policy-rc.d, configure it to return 101 for these services.",
             )
         for certificate in host["certificates"]:
@@ -113,7 +113,7 @@ def _programs(host: Model) -> Iterator[Finding]:
             "critical",
             host["name"],
             host["programs_error"],
-            "a successful check of the installed agents",
+            "the installed agents can be verified",
             "Fix the reported error, then rerun check.yml.",
         )
     for program in host.get("programs", []):

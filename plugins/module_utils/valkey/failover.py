@@ -110,7 +110,7 @@ def _check_majority(view: View) -> None:
         raise Refusal(
             f"Only {len(alive)} of {len(view.primaries)} primaries are up, but an election requires a majority",
             "Recover the failed primaries, or use takeover mode to skip the election. "
-            "This mode can cause data loss, so read the documentation first.",
+            "Takeover mode can cause data loss, as described in the valkey_failover documentation.",
         )
 
 
@@ -119,7 +119,7 @@ def _check_planned(servers: Mapping[str, Server], replica: Node, leader: Node) -
         raise Refusal(
             f"Cannot perform a planned failover: the primary {leader.endpoint} is unreachable",
             "Wait for automatic failover, or use force mode to proceed without the primary. Force mode can cause"
-            " data loss, so read the documentation first.",
+            " data loss, as described in the valkey_failover documentation.",
         )
     if replica.id not in servers:
         raise Refusal(f"{replica.endpoint} is unreachable", "Specify a running replica.")

@@ -114,8 +114,8 @@ def _check(seats: Sequence[Seat], replicas: int, number: int) -> None:
     hinted = sum(seat.hint == PRIMARY for seat in seats)
     if hinted > number:
         raise Refusal(
-            f"{hinted} nodes are declared as primaries, but {len(seats)} nodes with {quantity(replicas, 'replica')} per primary"
-            f" are enough for only {number} primaries",
+            f"{hinted} nodes are declared as primaries, but with {quantity(replicas, 'replica')} per primary,"
+            f" a {len(seats)}-node cluster can have at most {number}",
             "Declare fewer primaries, add nodes or reduce the number of replicas.",
         )
     if sum(seat.hint != REPLICA for seat in seats) < number:
@@ -140,7 +140,7 @@ def _check_hosts(seats: Sequence[Seat], replicas: int, followers: int) -> None:
         # Every primary on this host needs replicas on other hosts, and every replica needs a primary on another host.
         if _leaders_limit(nodes, replicas, followers) < 0 or nodes == len(seats):
             raise Refusal(
-                f"{nodes} of {len(seats)} nodes are on host {host}, so it is not possible to give each primary"
+                f"{nodes} of {len(seats)} nodes are on host {host}, so not every primary can have"
                 f" {quantity(replicas, 'replica')} on other hosts",
                 "Spread the nodes over more hosts or reduce the number of replicas.",
             )

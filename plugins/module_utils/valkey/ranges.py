@@ -70,7 +70,7 @@ def parse_range(word: str) -> SlotRange:
     except ValueError as error:
         raise ValueError(f"{word!r} is not a valid slot range (example: 0-5460)") from error
     if not 0 <= found.first <= found.last < SLOT_COUNT:
-        raise ValueError(f"{word!r} is not a valid slot range within 0-{SLOT_COUNT - 1}")
+        raise ValueError(f"{word!r} is not a valid slot range (slots are numbered 0-{SLOT_COUNT - 1})")
     return found
 
 

@@ -69,8 +69,10 @@ def check_group(
             )
     for balancer, server in routes.items():
         if isinstance(server, str) or server.run_id != group.servers[primary].run_id:
-            actual = server if isinstance(server, str) else "a route to another server"
-            found.append(Finding("primary_route", "critical", str(balancer), actual, f"a route to {primary}", RUNBOOK))
+            actual = server if isinstance(server, str) else "traffic is routed to another server"
+            found.append(
+                Finding("primary_route", "critical", str(balancer), actual, f"traffic is routed to {primary}", RUNBOOK)
+            )
     return found
 
 
@@ -199,7 +201,7 @@ class _Members(_Seen):
             if not self._declared_but_silent(node):
                 yield Finding(
                     "node_undeclared", "warning", self._name(node), f"undeclared cluster member {node}",
-                    "every member is in the inventory", "Add the node to the inventory, or remove it by setting `state: absent`.",
+                    "every cluster node is in the inventory", "Add the node to the inventory, or remove it by setting `state: absent`.",
                 )  # fmt: skip
 
     def _declared_but_silent(self, node: str) -> bool:
@@ -221,7 +223,7 @@ class _Members(_Seen):
                 "topology_disagreement",
                 "critical",
                 ", ".join(others),
-                "slot owners, roles or configuration epochs differ from the rest of the cluster",
+                "slot owners, roles or configuration epochs differ from those reported by the other nodes",
                 "all nodes report the same topology and epochs",
                 CHECK_BUS,
             )
@@ -277,7 +279,7 @@ class _Members(_Seen):
             if state.server.version[:2] < primary.version[:2]:
                 yield Finding(
                     "replica_older", "warning", self._name(node),
-                    f"Valkey {state.server.version_text}, but its primary runs {primary.version_text}",
+                    f"runs Valkey {state.server.version_text}, but its primary runs {primary.version_text}",
                     "no replica runs an older version than its primary",
                     "Complete the update with update.yml --tags valkey or upgrade_release.yml.",
                 )  # fmt: skip
@@ -386,12 +388,12 @@ class _Shards(_Seen):
             if mine.host == theirs.host:
                 yield Finding(
                     "replica_on_primary_host", "critical", mine.name, f"on the same host as its primary {theirs.name}",
-                    "replica and primary on different hosts", CONVERGE,
+                    "no replica shares a host with its primary", CONVERGE,
                 )  # fmt: skip
             elif mine.zone and mine.zone == theirs.zone and len(zones) > 1:
                 yield Finding(
                     "replica_in_primary_zone", "warning", mine.name, f"in the same zone ({mine.zone}) as its primary {theirs.name}",
-                    "replica and primary in different zones", CONVERGE,
+                    "no replica shares a zone with its primary", CONVERGE,
                 )  # fmt: skip
 
     def _majorities(self) -> Iterator[Finding]:
@@ -410,7 +412,7 @@ class _Shards(_Seen):
                     f"{kind}_holds_majority",
                     severity if avoidable else "warning",
                     f"{kind} {where}",
-                    f"{count} of {number} primaries; the cluster would lose quorum if this {kind} failed",
+                    f"has {count} of {number} primaries, so the cluster would lose quorum if this {kind} failed",
                     f"at most {survivable(number)}",
                     CONVERGE if avoidable else "Add a host, or use an odd number of primaries.",
                 )

@@ -115,7 +115,7 @@ class Healer:
         if len(with_keys) > 1:
             raise Refusal(
                 f"Slot {slot}, owned by {self._name(self._owner_of[slot])}, is being imported by {self._keys(slot, with_keys)}",
-                "Consolidate the keys on one server, migrating from each of the others in turn. See docs/slots.md.",
+                "Consolidate the keys on one server by migrating them from each of the others in turn. See docs/slots.md.",
             )
         preferred = [*with_keys, *(node for node in targets if node == wanted), *targets]
         return preferred[0] if preferred else ""
@@ -128,8 +128,8 @@ class Healer:
         if len(originals) > 1 or any(self._members[node].myself.is_replica for node in originals):
             raise Refusal(
                 f"Slot {slot} has no owner, but its keys exist on {self._keys(slot, originals)}",
-                "Automatic repair would make some keys inaccessible. If a replica has the keys, promote it with CLUSTER FAILOVER"
-                " TAKEOVER. Run CLUSTER ADDSLOTS on the server that has the correct data, then migrate the remaining keys to it."
+                "Automatic repair would make some keys inaccessible. If a replica has the keys, first promote it with CLUSTER FAILOVER"
+                " TAKEOVER. Then run CLUSTER ADDSLOTS on the server that has the correct data, and migrate the remaining keys to it."
                 " See docs/slots.md.",
             )
         for node in [*originals, *importers][:1]:

@@ -123,7 +123,7 @@ class View:
         for node in self.nodes:
             if node.myself:
                 return node
-        raise _unknown("CLUSTER NODES", "no line has the myself flag")
+        raise _unknown("CLUSTER NODES", "no node is flagged as 'myself'")
 
     @property
     def members(self) -> tuple[Node, ...]:

@@ -79,7 +79,7 @@ def _still_needed(absent: Iterable[str], lists: Mapping[str, list[Any]]) -> Iter
     for name in absent:
         if name in needed:
             yield Clash(
-                f"patroni_users: {name} is marked as absent, but {needed[name]} refers to it",
+                f"patroni_users: {name} is marked as absent but is still referenced by {needed[name]}",
                 "Remove the reference, or do not mark the user as absent.",
             )
 
@@ -131,8 +131,8 @@ def _strangers(given: Mapping[str, Any]) -> Iterator[Clash]:
         if not entry.get("databases") and not entry.get("valkey"):
             name = entry.get("name")
             yield Clash(
-                f"application {name} does not define databases or valkey",
-                "Set databases or valkey, or remove the application.",
+                f"application {name} does not define 'databases' or 'valkey'",
+                "Set 'databases' or 'valkey', or remove the application.",
             )
 
 
@@ -194,10 +194,10 @@ def _against_own(desired: DesiredState, own: Entry) -> Iterator[Clash]:
             found = (
                 f"{desired.variable}: {desired.name} has {key} {own[key]}, but {desired.who} needs {desired.entry[key]}"
             )
-            yield Clash(found, "Correct or rename the entry.")
+            yield Clash(found, "Change the conflicting value, or rename the entry.")
     if own.get("state") == "absent":
         yield Clash(
-            f"{desired.variable}: {desired.name} is marked as absent, but {desired.who} needs it",
+            f"{desired.variable}: {desired.name} is marked as absent but is required by {desired.who}",
             "First remove the entry that depends on it.",
         )
     if "NOLOGIN" in [str(flag).upper() for flag in own.get("flags") or ()]:

@@ -43,15 +43,15 @@ def problems(
     if unknown := [name for name in down if name not in groups["all"]]:
         yield f"Unknown host {', '.join(unknown)} in cluster_hosts_down. Choose from {', '.join(groups['all'])}"
     if set(selected) <= set(down):
-        yield "All selected hosts are in cluster_hosts_down. Remove any hosts that are back online from the list"
+        yield "All selected hosts are in cluster_hosts_down. If a host is back online, remove it from the list"
     if required := [name for name in select(policy.requires, groups) if name in down]:
         yield (
-            f"{playbook}.yml cannot run without {', '.join(required)} (cluster_hosts_down). Start or replace the host,"
+            f"{playbook}.yml cannot run without {', '.join(required)} (listed in cluster_hosts_down). Start or replace the host,"
             " and remove it from that list; see docs/hosts_down.md"
         )
     lost = [name for name in groups.get("etcd", ()) if name in down]
     if QUORUM in policy.requires and lost and 2 * len(lost) >= len(groups["etcd"]):
-        yield f"etcd has no quorum without {', '.join(lost)} (cluster_hosts_down). See docs/runbooks/etcd-quorum.md"
+        yield f"etcd has no quorum without {', '.join(lost)} (listed in cluster_hosts_down). See docs/runbooks/etcd-quorum.md"
     excluded = [name for name in select(policy.uses, groups) if name not in (*selected, *down)]
     if excluded and policy.limit == "none":
         yield f"{playbook}.yml must also run on {', '.join(excluded)}. Run it without --limit, and list offline hosts in cluster_hosts_down"

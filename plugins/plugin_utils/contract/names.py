@@ -55,7 +55,7 @@ def refusals(
         elif name in FORMER:
             yield f"{name} has been replaced by {FORMER[name]}. Set those variables instead"
         elif name in elsewhere:
-            yield f"{name} belongs to {elsewhere[name]}.yml and has no effect here. Remove it"
+            yield f"{name} applies only to {elsewhere[name]}.yml and has no effect here. Remove it"
         else:
             yield from _unknown(name, options | declared | elsewhere.keys(), prefixes)
 
@@ -114,7 +114,7 @@ def wrong_target(
         {tag for group, listed in contract.target["tags"].items() if host in groups.get(group, ()) for tag in listed}
     )
     if {"all", *own}.isdisjoint(tags):
-        yield f"--tags {','.join(tags)} does not apply to {host}. Choose from {', '.join(own)}"
+        yield f"--tags {','.join(tags)} does not apply to {host}. Valid tags: {', '.join(own)}"
 
 
 def _unknown(name: str, known: Collection[str], prefixes: tuple[str, ...]) -> Iterator[str]:

@@ -40,7 +40,7 @@ def _concealed(name: str, value: Any, option: Option, hidden: list[str]) -> dict
     if not isinstance(value, Mapping):
         raise Refusal(f"{name} is not a mapping. Set it in the inventory, or with -e @FILE")
     if unknown := [key for key in value if key not in option["options"]]:
-        raise Refusal(f"{name} contains the unknown key {unknown[0]}. Choose from {', '.join(option['options'])}")
+        raise Refusal(f"Unknown key {unknown[0]} in {name}. Choose from {', '.join(option['options'])}")
     return {
         key: secrets.variable(name, key) if key in hidden else cast(f"{name}.{key}", inner, option["options"][key])
         for key, inner in value.items()

@@ -65,7 +65,7 @@ def plan(hosts: Mapping[str, Host], databases: Iterable[str], defaults: Mapping[
     shared, rest = common(per_host)
     variables.update(shared)
     for name, values in rest.items():
-        text = f"{name} differs from the other load balancers in {', '.join(sorted(values))}. Use the same ports and pools on all of them."
+        text = f"{name} has mismatched settings: {', '.join(sorted(values))}. Use the same ports and pools on all load balancers."
         notes.append(Note(AREA, "decide", "balancer", text))
     return Part(variables, rest, tuple(dict.fromkeys(notes)))
 
@@ -167,7 +167,10 @@ def _notes(settings: Mapping[str, str], facts: Mapping[str, Any], own: bool) -> 
     if settings.get("client_tls_sslmode", "disable") in ("disable", "allow", "prefer"):
         notes.append(
             Note(
-                AREA, "decide", "pgbouncer", "Clients can connect to PgBouncer without TLS. The role will require TLS."
+                AREA,
+                "decide",
+                "pgbouncer",
+                "Clients can currently connect to PgBouncer without TLS. The role will require TLS.",
             )
         )
     if not own and settings.get("auth_type", "md5") not in ("scram-sha-256", "md5", "plain", "trust"):
@@ -176,7 +179,7 @@ def _notes(settings: Mapping[str, str], facts: Mapping[str, Any], own: bool) -> 
                 AREA,
                 "lost",
                 "pgbouncer",
-                f"auth_type is {settings['auth_type']}. The role looks up SCRAM passwords in PostgreSQL instead.",
+                f"auth_type is {settings['auth_type']}. The role looks up SCRAM verifiers in PostgreSQL instead.",
             )
         )
     if not own and "auth_file" in settings:
@@ -226,7 +229,7 @@ def _haproxy(host: Host, notes: list[Note]) -> tuple[dict[str, Any], dict[int, s
                     AREA,
                     "lost",
                     "haproxy",
-                    f"Section {section['kind']} {section['name']} has no Patroni health check and was not exported.",
+                    f"The {section['kind']} section {section['name']} has no Patroni health check and was not exported.",
                 )
             )
         if section["name"] in ("statistics", "stats") and section["binds"]:

@@ -133,13 +133,13 @@ def _application(found: _Found, words: list[str], hosts: set[str], pools: set[st
         found.note(
             "decide",
             "patroni_application_networks",
-            f"Clients from {network} can connect without TLS. The role will require TLS.",
+            f"Clients from {network} can currently connect without TLS. The role will require TLS.",
         )
     if network in hosts:
         found.note(
             "decide",
             "patroni_application_networks",
-            f"{network} is a cluster host. Remove the address from this list if PgBouncer is the only client on that host.",
+            f"{network} is the address of a cluster host. Remove it from this list if PgBouncer is the only client on that host.",
         )
 
 

@@ -64,7 +64,7 @@ def _refuse_nothing(hosts: Sequence[Host]) -> None:
             "Use adopt.yml to convert a standalone server to a cluster.",
         )
     raise Refusal(
-        f"Neither Patroni nor a Valkey cluster is running on {listing(host.name for host in hosts)}",
+        f"No Patroni or Valkey cluster is running on {listing(host.name for host in hosts)}",
         "Specify the hosts of a running cluster, and ensure that Ansible can become root on them.",
     )
 
@@ -87,7 +87,7 @@ def _cluster_name(patroni: Mapping[str, Host]) -> str:
         reported = listing(f"{scope} ({name})" for name, scope in scopes.items())
         raise Refusal(
             f"The hosts belong to different Patroni clusters: {reported}",
-            "Specify the hosts of a single cluster.",
+            "Specify only hosts that belong to the same cluster.",
         )
     for name, host in patroni.items():
         members = [member["name"] for member in (host.patroni.get("members") or [])]
@@ -405,7 +405,7 @@ def _groups(
                 "cluster",
                 "decide",
                 "hosts",
-                f"No cluster services run on {listing(unused)}, so no inventory group was assigned.",
+                f"No cluster services are running on {listing(unused)}, so no inventory group was assigned.",
             )
         )
     return {group: tuple(members[group]) for group in KNOWN_GROUPS if members.get(group)}, notes

@@ -229,7 +229,7 @@ def parameters(leader: Host, members: Mapping[str, Host], defaults: Mapping[str,
             if file == "postgresql.auto.conf":
                 text = (
                     f"{name} was set by ALTER SYSTEM, which overrides the inventory. "
-                    f"Run ALTER SYSTEM RESET {name} after adding it to the inventory."
+                    f"Add the parameter to the inventory, then run ALTER SYSTEM RESET {name}."
                 )
                 notes.append(Note(AREA, "decide", "patroni_parameters", text))
     connections = declared.pop("max_connections", (live.get("max_connections") or {}).get("value"))
@@ -332,7 +332,7 @@ def _undeclared(
     ]
     if not differing:
         return []
-    text = f"The role will change these defaults: {'; '.join(differing)}. To keep a current value, add it to this variable."
+    text = f"The role will change these settings: {'; '.join(differing)}. To keep a current value, add it to this variable."
     return [Note(AREA, "decide", "patroni_parameters", text)]
 
 

@@ -54,7 +54,7 @@ def _refuse(tier: Tier, postgresql: Postgresql) -> None:
     twice = [item["name"] for item in postgresql.databases if names[object_name(item["name"])] > 1]
     if twice:
         raise Refusal(
-            f"patroni_databases contains {', '.join(twice)}, which map to the same Kubernetes name",
+            f"The patroni_databases entries {', '.join(twice)} map to the same Kubernetes name",
             "Rename one of them.",
         )
     ownerless = [database["name"] for database in postgresql.databases if not database.get("owner")]
@@ -87,7 +87,7 @@ def _refuse_import(postgresql: Postgresql, _users: Mapping[str, Any]) -> None:
     if not postgresql.application_networks:
         raise Refusal(
             "kubernetes_bootstrap is import, but patroni_application_networks is empty, so connections from Kubernetes would be refused",
-            "Add the Kubernetes node networks and run site.yml.",
+            "Add the Kubernetes node networks to that variable and run site.yml.",
         )
 
 
@@ -95,7 +95,7 @@ def _refuse_replica(postgresql: Postgresql, users: Mapping[str, Any]) -> None:
     if not postgresql.replication_networks:
         raise Refusal(
             "kubernetes_bootstrap is replica, but patroni_replication_networks is empty, so connections from Kubernetes would be refused",
-            "Add the Kubernetes node networks and run site.yml.",
+            "Add the Kubernetes node networks to that variable and run site.yml.",
         )
     flags = [flag.upper() for flag in users.get(STREAMING, {}).get("flags") or ()]
     if not {"LOGIN", "REPLICATION"} <= set(flags):

@@ -22,7 +22,7 @@ def files(tier: Tier, certificates: Mapping[str, Mapping[str, str]]) -> dict[str
     for what, name in (("cluster_name", tier.name), ("kubernetes_namespace", tier.namespace)):
         if not LABEL.match(name):
             raise Refusal(
-                f"{what} is {name!r}. Expected up to 40 lowercase letters, digits and dashes, starting with a letter."
+                f"{what} is {name!r}. Expected up to 40 lowercase letters, digits and hyphens, starting with a letter."
             )
     if tier.postgresql is None and tier.valkey is None:
         raise Refusal("The postgresql and valkey groups are both empty, so there is nothing to render.")

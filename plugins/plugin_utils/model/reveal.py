@@ -33,7 +33,9 @@ def read_or_create(
     Raises ValueError if the name is not a plain file name, if the file is empty, or if it is missing and may not be created.
     """
     if name != os.path.basename(name) or name.startswith(".") or not name:
-        raise ValueError(f"Invalid secret name {name!r}. Use a file name without a directory or a leading dot.")
+        raise ValueError(
+            f"Invalid secret name {name!r}. Use a file name that does not contain a slash or start with a dot."
+        )
     path = os.path.join(directory, name)
     if not os.path.exists(path):
         if not may_create:

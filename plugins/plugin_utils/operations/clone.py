@@ -69,7 +69,7 @@ def _target_problems(run: Run, plan: Result, inspected: list[Result]) -> Iterato
     if run.options["restore_action"] != "restore":
         yield "restore_action does not apply to clone.yml. Use it with restore_postgresql.yml."
     if run.options["confirm_new_cluster"]:
-        yield "confirm_new_cluster is not allowed in clone.yml, as it would delete the other cluster's backups. Use an empty repository."
+        yield "confirm_new_cluster is not allowed in clone.yml because it would delete existing backups. Use an empty repository."
     if plan["patroni"]["standby_cluster"]:
         yield "A clone cannot be a standby cluster. Remove patroni_standby_cluster."
     if protected := [one["name"] for one in inspected if one["protected"]]:

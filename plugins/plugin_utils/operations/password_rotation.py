@@ -43,8 +43,8 @@ def plan(
         return [Change("delete", f"{name}.previous") for name in old], "" if old else "No rotation is in progress."
     if old:
         return [], (
-            f"No new passwords were generated because the old passwords for {', '.join(old)} are still valid. This run resumes the previous"
-            " rotation. Finish it with rotate_passwords_finish=true before starting a new one."
+            f"Resuming the previous rotation because the old passwords for {', '.join(old)} are still valid. No new passwords were"
+            " generated. Finish this rotation with rotate_passwords_finish=true before starting a new one."
         )
     # A secret without a file comes from the inventory. An existing NAME.next stays, because servers may accept it already.
     return [
@@ -57,7 +57,7 @@ def weak_passwords(passwords: Mapping[str, object]) -> list[str]:
     faults = {
         name: secret_fault(password, [name])
         if all(" " <= character <= "~" for character in str(password))
-        else "characters other than printable ASCII"
+        else "non-printable or non-ASCII characters"
         for name, password in passwords.items()
     }
     return [f"{name}: found {fault}" for name, fault in faults.items() if fault]

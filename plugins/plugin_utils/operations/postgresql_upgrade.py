@@ -305,7 +305,7 @@ def _announcement(upgrade: Upgrade) -> str:
         )
     plan, obstacles = upgrade.of(upgrade.primary, "copy_plan").get("plan") or {}, upgrade.reported("plan")
     return sentences(
-        f"The primary {upgrade.primary} will be upgraded online {versions} using logical replication.",
+        f"The primary {upgrade.primary} will be upgraded {versions} using logical replication while it stays online.",
         f"Copying {size(plan['bytes'])} will take about {math.ceil(plan['copying'] / 60)} min. Queries will then be paused for about"
         f" {round(plan['stop'])} s. If a database's schema changes before the cutover, that database will be copied again."
         if plan
@@ -313,7 +313,7 @@ def _announcement(upgrade: Upgrade) -> str:
         plan.get("restarts")
         and "PostgreSQL will be restarted first to set wal_level to logical. PgBouncer will be paused during the restart.",
         plan.get("keyless")
-        and f"These tables have no key, so their changes replicate more slowly: {', '.join(plan['keyless'])}.",
+        and f"These tables have no replica identity, so their changes replicate more slowly: {', '.join(plan['keyless'])}.",
         obstacles and f"An in-place upgrade is not possible: {'; '.join(obstacles)}.",
         unpaused,
     )

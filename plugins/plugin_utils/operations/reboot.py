@@ -52,5 +52,5 @@ def decide(run: Run, host: str) -> dict[str, Any]:
         "announcement": [
             f"{name}: {'; '.join(reasons[name])}{' (after a switchover)' if name == leader else ''}" for name in order
         ]
-        or "No hosts require a reboot. To reboot all hosts, add -e reboot_force=true.",
+        or "No hosts require a reboot. To reboot them anyway, add -e reboot_force=true.",
     }

@@ -81,7 +81,7 @@ def _steps(hosts: Sequence[Host], former: str, target: str) -> Iterator[str]:
         if host.release not in (former, target):
             yield (
                 f"{host.name} runs Debian {host.release}, but upgrading to {target} requires {former}. "
-                "Upgrade all hosts one release at a time"
+                "Upgrade the cluster without skipping a release"
             )
 
 
@@ -120,7 +120,7 @@ def decide(run: Run, host: str) -> dict[str, Any]:
         "problems": problems(list(hosts.values()), target, list(plan["releases"])),
         "announcement": (
             f"Upgrading to Debian {target} in this order: {', '.join(first + last)}. During the upgrade, Patroni members will run"
-            f" on two different releases. PostgreSQL stays at version {plan['platform']['postgresql']['version']}."
+            f" on two Debian releases. PostgreSQL stays at version {plan['platform']['postgresql']['version']}."
             if first or last
             else f"All hosts already run Debian {target}."
         ),

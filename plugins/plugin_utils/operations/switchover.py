@@ -61,7 +61,7 @@ def _failure(old: str, new: str, balancers: list[str], armed: list[str]) -> str:
     if armed == balancers:
         # Patroni may have received the request, and may still complete it.
         return (
-            f"The switchover from {old} to {new} was not confirmed. PgBouncer has been resumed."
+            f"The switchover from {old} to {new} could not be verified. PgBouncer has been resumed."
             f" See the error on {old} above. Run status.yml to see the current leader."
         )
     return (

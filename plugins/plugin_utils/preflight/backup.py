@@ -95,7 +95,7 @@ def entry_faults(entry: Mapping[str, Any], inventory: Inventory) -> Iterator[_Fa
             "host",
             repr(entry["host"]),
             "no host setting, because a disk repository is stored on the PostgreSQL hosts",
-            "Remove the host setting.",
+            "Remove the host option from the repository definition.",
         )
     elif "host" in entry and entry["host"] not in members:
         yield (
@@ -218,7 +218,7 @@ def _schedule(host: Host, subject: str, found: str) -> Problem:
         hosts=(host.name,),
         subject=subject,
         found=found.removesuffix("."),
-        allowed="a valid value as described in the backup role documentation",
+        allowed="a supported value (see the backup role documentation)",
         remedy="Correct the inventory.",
     )
 

@@ -82,7 +82,7 @@ def valkey_bus(inventory: Inventory) -> Iterator[Problem]:
                 rule="valkey_bus_open",
                 hosts=(host.name,),
                 subject="valkey_client_certificates",
-                found="client certificates are enabled, which allows any client with a certificate to connect to the cluster bus",
+                found="client certificates are enabled, so any client with a certificate can connect to the cluster bus",
                 allowed="false, unless host_firewall restricts access to the cluster bus ports",
                 remedy="Set host_firewall to true, or set valkey_client_certificates to false to use passwords over verified TLS.",
             )

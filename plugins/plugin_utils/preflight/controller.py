@@ -83,7 +83,7 @@ def first_run(inventory: Inventory) -> Iterator[Problem]:
             hosts=(),
             subject="tls_folder",
             found=f"no CA in {seen[0].value('tls_folder')}, and some hosts were not inspected: {', '.join(unseen)}",
-            allowed="a run that checks every host for an existing CA before creating a new one",
+            allowed="all hosts checked for an existing CA before a new one is created",
             remedy="Restore the cluster's secrets directory, or run the playbook without --limit.",
         )
 
@@ -100,7 +100,7 @@ def missing_secrets(inventory: Inventory) -> Iterator[Problem]:
                     subject="cluster_secrets_dir",
                     found=f"the secret {name} is in use but missing from {host.value('cluster_secrets_dir')}",
                     allowed="a file for each secret in use",
-                    remedy="Copy the file from the original controller, or restore it from a backup.",
+                    remedy="Copy the file from the controller that deployed the cluster, or restore it from a backup.",
                 )
 
 
@@ -114,7 +114,7 @@ def secrets_of_others(inventory: Inventory) -> Iterator[Problem]:
                 rule="secrets_exposed",
                 hosts=(),
                 subject="cluster_secrets_dir",
-                found=f"other users on this controller can access {folder} and read {count(len(host.exposed) - 1, 'file')}",
+                found=f"other users on this controller can read {folder}, including {count(len(host.exposed) - 1, 'file')}",
                 allowed="owner-only permissions on the directory and its files",
                 remedy=f"Run `chmod -R go= {folder}`.",
                 warning=True,

@@ -110,7 +110,7 @@ def _wanted(host: Host, probe: Probe, item: PostgresqlDir, version: str) -> Iter
         yield _foreign(host, item.path, found, f"PostgreSQL {version} data or an empty directory")
     elif not item.empty and not ours:
         found = f"a cluster (system identifier {item.system_identifier or 'unreadable'}) that {_owner(probe)}"
-        yield _foreign(host, item.path, found, f"data for cluster {name} or an empty directory")
+        yield _foreign(host, item.path, found, f"an empty directory or data for cluster {name}")
 
 
 def _owner(probe: Probe) -> str:
@@ -126,7 +126,7 @@ def _foreign(host: Host, path: str, found: str, allowed: str) -> Problem:
         subject=path,
         found=found,
         allowed=allowed,
-        remedy="If the data is no longer in use, move it elsewhere. Otherwise, choose a different name.",
+        remedy="If the data is no longer in use, move it elsewhere. Otherwise, use a different data directory.",
     )
 
 
@@ -160,7 +160,7 @@ def wal_folders(inventory: Inventory) -> Iterator[Problem]:
                     host,
                     f"WAL in {item.wal}",
                     requested,
-                    "Reinitialize each affected member when convenient, starting with the replicas: "
+                    "Reinitialize the affected members one at a time, starting with the replicas: "
                     f"patronictl reinit {host.value('cluster_name')} {host.name}.",
                     warning=True,
                 )

@@ -73,7 +73,7 @@ def unknown_groups(inventory: Inventory) -> Iterator[Problem]:
                 rule="unknown_group",
                 hosts=(),
                 subject=f"group {group}",
-                found=f"an unknown group with hosts that are not in any known group: {', '.join(strangers)}",
+                found=f"an unknown group with hosts outside the collection's groups: {', '.join(strangers)}",
                 allowed=f"{', '.join(KNOWN_GROUPS)}, or a custom group containing only hosts from those groups",
                 remedy=(
                     f"Move these hosts to the {meant} group" if meant else "Move these hosts to a separate inventory"

@@ -95,7 +95,7 @@ def releases(inventory: Inventory) -> Iterator[Problem]:
                 "PID 1",
                 "a process other than systemd",
                 "systemd, which runs and supervises all services",
-                "Boot the host with systemd.",
+                "Use systemd as the init system.",
             )
         version = tuple(int(part) for part in re.findall(r"\d+", probe.python)[:2])
         if version and version < _OLDEST_PYTHON:
@@ -369,7 +369,7 @@ def _foreign(rule: str, host: Host, path: str, found: str, allowed: str) -> Prob
         path,
         found,
         allowed,
-        "If the data is no longer in use, move it elsewhere. Otherwise, choose a different name.",
+        "If the data is no longer in use, move it elsewhere. Otherwise, use a different host or data directory.",
     )
 
 

@@ -120,7 +120,7 @@ def valkey_replication(inventory: Inventory) -> Iterator[Problem]:
             subject="group valkey",
             found=f"{count(len(hosts), 'host')}, each with a Sentinel",
             allowed="3 or 5 hosts, because 4 hosts tolerate no more failures than 3",
-            remedy="Add or remove hosts.",
+            remedy="Resize the valkey group to 3 or 5 hosts.",
             warning=len(hosts) == 4,
         )
     for host in hosts:

@@ -178,7 +178,7 @@ def _hba_lockout(words: list[str], method: str) -> str:
     if users & own_users.POSTGRESQL:
         return f"rules for system users ({', '.join(sorted(users & own_users.POSTGRESQL))}) are managed by the role"
     if words[0] == "local" and "all" in users:
-        return "local connection rules that match all users are managed by the role"
+        return "local connection rules that match all users are managed by the collection"
     if "all" in users and "all" in databases and method == "reject" and _is_everywhere(words):
         return "this line would lock out all clients, including PgBouncer"
     if "all" in users and method == "trust":

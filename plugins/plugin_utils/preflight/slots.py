@@ -42,7 +42,7 @@ def _problems(host: Host, member_slots: list[str]) -> Iterator[tuple[str, str, s
             yield (
                 found,
                 ", ".join(databases) or "a declared database",
-                "Correct the database name, or add it to patroni_databases.",
+                "Correct the name, or add the database to patroni_databases.",
             )
     parameters = host.value("patroni_parameters")
     parameters = parameters if isinstance(parameters, Mapping) else {}

@@ -41,7 +41,7 @@ def timing_faults(timing: Mapping[str, Any]) -> list[tuple[str, str, str]]:
     read = {name: as_int(timing.get(name)) for name in MINIMUM}
     values = {name: value for name, value in read.items() if value is not None}
     faults = [
-        (name, str(timing.get(name)), f"a whole number of seconds greater than or equal to {least}")
+        (name, str(timing.get(name)), f"a whole number of seconds, at least {least}")
         for name, least in MINIMUM.items()
         if name not in values or values[name] < least
     ]
@@ -84,7 +84,7 @@ def timings(inventory: Inventory) -> Iterator[Problem]:
                 subject=f"{name} of patroni_timing {profile}",
                 found=found,
                 allowed=allowed,
-                remedy="Correct the value or use an unmodified profile. Otherwise, Patroni silently overrides the value.",
+                remedy="Correct the value or use the profile defaults. Patroni silently overrides invalid values.",
             )
 
 

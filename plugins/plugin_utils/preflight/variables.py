@@ -94,7 +94,7 @@ def unknown_variables(inventory: Inventory) -> Iterator[Problem]:
                     subject=name,
                     found="an obsolete variable from an earlier release",
                     allowed=FORMER[name],
-                    remedy="Remove the old variable. To override the defaults, use the new variables instead.",
+                    remedy="Remove the old variable. To override the defaults, use the new variables.",
                 )
             elif name in collection.fixed:
                 yield Problem(
@@ -118,7 +118,7 @@ def _unknown(host: Host, name: str, meant: str, escape: str = "") -> Problem:
         hosts=(host.name,),
         subject=name,
         found="an unknown name",
-        allowed=f"a name from the role argument specifications{f' (closest match: {meant})' if meant else ''}",
+        allowed=f"a documented role variable{f' (closest match: {meant})' if meant else ''}",
         remedy=(f"Rename it to {meant}" if meant else "Remove it") + way_out,
     )
 
@@ -266,7 +266,7 @@ def secrets(inventory: Inventory) -> Iterator[Problem]:
                         hosts=(host.name,),
                         subject=path,
                         found=fault,
-                        allowed=f"a hard-to-guess value of at least {SHORTEST_SECRET} characters",
+                        allowed=f"a strong secret of at least {SHORTEST_SECRET} characters",
                         remedy="Omit the value if the role can generate one, or use a long random value encrypted with Ansible Vault.",
                     )
 

@@ -84,7 +84,7 @@ def draw(model: Mapping[str, Any], width: float) -> Drawing | None:
     return Drawing(
         width,
         HEAD + len(engines) * ROW,
-        f"Backups in the last {days} days: {good} good, {proved} verified.",
+        f"Backups in the last {days} days: {good} successful, {proved} verified.",
         tuple(shapes),
     )
 
@@ -92,5 +92,5 @@ def draw(model: Mapping[str, Any], width: float) -> Drawing | None:
 def _reported(cell: Cell) -> str:
     if cell == Cell():
         return "no backup"
-    wrong = f", {cell.bad} damaged or failed verification" if cell.bad else ""
-    return f"{cell.good} good, {cell.proved} verified{wrong}"
+    wrong = f", {cell.bad} damaged or failing verification" if cell.bad else ""
+    return f"{cell.good} successful, {cell.proved} verified{wrong}"

@@ -56,5 +56,5 @@ def draw(model: Mapping[str, Any], width: float, warning: int = 30) -> Drawing |
         for host in hosts
         for certificate in host["certificates"]
     )
-    label = f"The next certificate expires in {days} days ({file} on {name})."
+    label = f"The earliest certificate expiration is in {days} days ({file} on {name})."
     return Drawing(width, bottom + AXIS, label, tuple(shapes))

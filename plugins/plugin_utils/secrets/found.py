@@ -69,7 +69,7 @@ def secrets(files: Mapping[str, str], valkey_users: Iterable[str] = ()) -> dict[
     if strange:
         raise Refusal(
             f"The host has a secret named {strange[0]!r}, which is not a valid file name",
-            "Check the host's configuration.",
+            "Correct the name in the host's configuration files.",
         )
     return found
 

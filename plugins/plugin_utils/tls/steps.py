@@ -77,6 +77,6 @@ def _after(step: str) -> str:
 
 
 def _name(step: str) -> str:
-    return {"leaves": "A rotation of all certificates", "begin": "The begin step", "switch": "The switch step"}.get(
+    return {"leaves": "A full certificate rotation", "begin": "The begin step", "switch": "The switch step"}.get(
         step, "The finish step"
     )

@@ -203,7 +203,7 @@ def parser() -> argparse.ArgumentParser:
     job = add("run", run)
     job.add_argument("name")
     job.add_argument("--set", default="", help="backup set ID shared across engines")
-    job.add_argument("--kind", default="", help="run an ad hoc job of this kind")
+    job.add_argument("--kind", default="", help="type of ad hoc job to run")
     job.add_argument("--options", default="{}", help="options for the ad hoc job, as JSON")
     job.add_argument("--force", action="store_true", help="run even if the job is currently assigned to another host")
     everything = add("now", now)

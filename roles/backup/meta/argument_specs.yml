@@ -41,7 +41,7 @@ argument_specs:
             required: true
           where:
             description:
-              - Controls whether the job runs on this host unconditionally, or only when the host is the Patroni primary or the first replica. Defaults to
+              - Whether the job always runs on this host, or runs only while the host is the Patroni primary or the first replica. Defaults to
                 V(here).
             type: str
             choices: [here, primary, replica]
@@ -96,7 +96,7 @@ argument_specs:
         default: []
         options:
           name:
-            description: Name used in messages and in the catalog.
+            description: Name used in messages and in the backup catalog.
             type: str
             required: true
           type:
@@ -105,10 +105,10 @@ argument_specs:
             choices: [s3, azure]
             required: true
           bucket:
-            description: Name of the bucket (V(s3)).
+            description: S3 bucket name.
             type: str
           container:
-            description: Name of the container (V(azure)).
+            description: Azure container name.
             type: str
           prefix:
             description: Path prefix within the bucket or container. Defaults to the cluster name.
@@ -117,23 +117,23 @@ argument_specs:
             description: Host name or URL of the object store. C(http://) is accepted only for the local host. Defaults to the provider's endpoint.
             type: str
           port:
-            description: Object store port. Defaults to the HTTPS port.
+            description: Object store port. Defaults to 443 for HTTPS.
             type: int
           region:
-            description: Region (V(s3)).
+            description: S3 region.
             type: str
           provider:
-            description: rclone provider name (V(s3)), such as V(AWS). Defaults to V(Other).
+            description: S3 provider name in rclone, such as V(AWS). Defaults to V(Other).
             type: str
           account:
-            description: Storage account name (V(azure)).
+            description: Azure storage account name.
             type: str
           key:
-            description: Access key or storage account key. If omitted, the host's cloud identity is used.
+            description: S3 access key ID or Azure storage account key. If omitted, the host's cloud identity is used.
             type: str
             no_log: true
           key_secret:
-            description: Secret access key (V(s3)).
+            description: S3 secret access key.
             type: str
             no_log: true
           uri_style:

@@ -42,7 +42,7 @@ argument_specs:
             generates the connection settings.
           - The corresponding entries are added to C(patroni_users), C(patroni_databases), C(pgbouncer_databases), C(valkey_users) and C(tls_clients). Explicit
             entries in those variables take precedence.
-          - Defaults to the inventory variable C(applications). In most cases, set that variable instead.
+          - Defaults to the inventory variable C(applications), which is the usual way to set this option.
         type: list
         elements: dict
         options:

@@ -6,7 +6,7 @@
   run_once: true
   tags: [always]
 
-- name: resolve | Store the host's plan
+- name: resolve | Store the host's resolved settings
   ansible.builtin.set_fact:
     cluster_plan: "{{ __cluster_resolved.plans[inventory_hostname] }}"
   # The keyword would otherwise be inherited from an include, and give every host the same plan.

@@ -88,7 +88,7 @@ argument_specs:
                 type: str
                 choices: [read, write, readwrite]
                 default: readwrite
-                description: Type of access.
+                description: Access level to grant on the key prefix.
       etcd_previous_root_passwords:
         type: list
         elements: str

@@ -8,7 +8,7 @@
   register: __etcd_space
   run_once: true
 
-- name: reclaim | Report the result
+- name: reclaim | Report the etcd database sizes
   ansible.builtin.debug:
     msg: >-
       {{ (__etcd_space.steps | join(', then ')) if __etcd_space.steps | length > 0

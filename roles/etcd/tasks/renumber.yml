@@ -32,7 +32,7 @@
     loop_var: __etcd_mover
   when: not ansible_check_mode
 
-- name: renumber | Remove the redirect
+- name: renumber | Stop redirecting peer traffic
   holdfast.persistence._service:
     absent_units: ["{{ __etcd_detour_unit | basename }}"]
     absent_paths: ["{{ __etcd_detour_unit }}", "{{ __etcd_detour_rules }}"]

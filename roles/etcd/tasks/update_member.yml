@@ -37,7 +37,7 @@
       vars:
         __etcd_patience: 120
   rescue:
-    - name: update_member | Report the failure
+    - name: update_member | Report the failed update
       ansible.builtin.fail:
         msg: >-
           The update failed on etcd member {{ inventory_hostname }} ({{ ansible_failed_task.name }}):

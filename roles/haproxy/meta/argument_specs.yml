@@ -2,9 +2,9 @@
 # SPDX-License-Identifier: Apache-2.0
 argument_specs:
   main:
-    short_description: Route PostgreSQL connections by server role and manage the virtual IP
+    short_description: Route connections to the PostgreSQL primary or replicas and manage the virtual IP
     description:
-      - HAProxy listens on ports 5000 (read-write, to the primary), 5001 (read-only, to replicas), 5002 (synchronous replicas) and 7000 (statistics and
+      - HAProxy listens on ports 5000 (primary), 5001 (replicas), 5002 (synchronous replicas) and 7000 (statistics and
         C(/metrics) over HTTPS, with a client certificate).
       - Health checks query the Patroni REST API over mutual TLS. Client traffic is passed through at the TCP level, so TLS terminates at PostgreSQL.
       - If C(cluster_vip) is set, keepalived assigns that address to one of the load balancers.
@@ -16,7 +16,7 @@ argument_specs:
         type: str
         choices: [fast, standard, patient]
       haproxy_listen_address:
-        description: Address to listen on. C(*) means all IPv4 addresses and is required for the virtual IP.
+        description: Address to listen on. C(*) means all IPv4 addresses and is required if you use a virtual IP.
         type: str
         default: "*"
       haproxy_max_connections:
@@ -34,7 +34,7 @@ argument_specs:
           - The local PgBouncer is exempt from this limit.
         type: int
       haproxy_member_max_connections:
-        description: Maximum number of connections per PostgreSQL member and frontend. HAProxy queues additional connections. 0 means no limit.
+        description: Maximum number of connections from each frontend to each PostgreSQL member. HAProxy queues additional connections. 0 means no limit.
         type: int
         default: 0
       haproxy_hold:
@@ -102,6 +102,6 @@ argument_specs:
         description:
           - Whether keepalived drops VRRP advertisements that have passed through a router (TTL below 255).
           - Defaults to V(true) if the virtual IP is an IPv4 address and all load balancers are in its subnet.
-          - Set this to V(false) if traffic within the subnet is routed. Otherwise, every load balancer claims the virtual IP.
+          - If traffic within the subnet is routed, set this to V(false) to prevent multiple load balancers from holding the virtual IP simultaneously.
           - Not supported with IPv6, because keepalived sends IPv6 advertisements with the system's default hop limit.
         type: bool

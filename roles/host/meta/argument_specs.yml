@@ -38,7 +38,8 @@ argument_specs:
         type: bool
         default: true
         description:
-          - Whether to prevent package scripts and needrestart from restarting cluster services. Otherwise, unattended upgrades can restart them on all hosts
+          - Whether to prevent package scripts and needrestart from restarting cluster services. If this is disabled, unattended upgrades can restart them
+            on all hosts
             simultaneously. C(update.yml) restarts services that run outdated binaries, one host at a time.
           - A C(policy-rc.d) file not managed by the collection is left unchanged. C(check.yml) reports a problem if that file permits service restarts.
       host_sysctl:
@@ -85,8 +86,8 @@ argument_specs:
         choices: [auto, closed, open]
         default: auto
         description:
-          - Whether to allow only cluster hosts to access the internal ports (etcd, Patroni, pgBackRest, Valkey cluster bus) and accept VRRP traffic only
-            from the load balancers. The rules use a dedicated nftables table and do not affect other ports.
+          - Whether to restrict the internal ports (etcd, Patroni, pgBackRest, Valkey cluster bus) to cluster hosts, and VRRP traffic to the load balancers.
+            The rules use a dedicated nftables table and do not affect other ports.
           - Hosts in the C(application) and C(standalone) groups are not granted access. The Valkey cluster bus is further restricted to the C(valkey) group.
           - V(auto) restricts access on new clusters and preserves the restriction on later runs. To restrict access on an existing cluster, set V(closed)
             explicitly, even if

@@ -8,7 +8,7 @@
   when: cluster_plan.host.has_rules
 
 # A timer left by an interrupted run would restore obsolete rules, and the rules file would mark the ports as closed.
-- name: firewall | Load or delete the rules
+- name: firewall | Load or delete the firewall rules
   holdfast.persistence._service:
     units: "{{ __host_configured.deferred }}"
     absent_units: >-

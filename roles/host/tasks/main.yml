@@ -5,7 +5,7 @@
   ansible.builtin.include_tasks: connection.yml
   when: cluster_plan.host.firewall
 
-- name: Manage the repository defined by host_package_source
+- name: Manage the package repository defined by host_package_source
   holdfast.persistence._service:
     files:
       - path: /etc/apt/sources.list.d/holdfast.sources
@@ -17,7 +17,7 @@
 - name: Add the Valkey package repository
   ansible.builtin.import_tasks: sources.yml
 
-- name: Install packages and create users
+- name: Install packages and create system users
   ansible.builtin.include_tasks: packages.yml
   when: (cluster_plan.host.missing_packages + cluster_plan.host.missing_users) | length > 0 or cluster_plan.host.dpkg_interrupted
 

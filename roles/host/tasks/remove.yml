@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 # The time service and packages are kept. Kernel parameters remain in effect until the next reboot.
-- name: remove | Delete the host configuration files
+- name: remove | Delete the files installed by the host role
   holdfast.persistence._service:
     absent_units: [holdfast-firewall-watch.service, holdfast-firewall-back.timer, holdfast-firewall.service]
     absent_paths:

@@ -18,7 +18,7 @@
       # 100: dpkg was interrupted, or a dependency is missing.
       failed_when: __host_repair.rc not in [0, 100]
 
-    - name: repair | Configure unpacked packages
+    - name: repair | Finish configuring partially installed packages
       ansible.builtin.command:
         argv: [dpkg, --force-confdef, --force-confold, --configure, --pending]
       register: __host_repair

@@ -47,7 +47,7 @@
   vars:
     ansible_become: false
 
-- name: export | Export the CA and client certificates
+- name: export | Export the CA certificate and the Prometheus client certificate
   ansible.builtin.copy:
     # In check mode, the certificates may not have been issued yet.
     content: "{{ lookup('ansible.builtin.file', item, rstrip=false) if item is ansible.builtin.exists or not ansible_check_mode else '' }}"

@@ -193,7 +193,9 @@ class Fencing:
         after = patiently(lambda: self._leader(keys), REVOKE_SECONDS)
         if reason := fencing.refusal(status, answered, leader, after):
             print(
-                f"not releasing the leader lock of {leader.name}: {reason}. {said}".strip(), file=sys.stderr, flush=True
+                f"not releasing the leader lock held by {leader.name}: {reason}. {said}".strip(),
+                file=sys.stderr,
+                flush=True,
             )
             return
         with unreachable(self._address):

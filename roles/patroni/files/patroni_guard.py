@@ -172,7 +172,7 @@ class Disk:
         """Wait up to `seconds` for the probe result and return it."""
         ready, _write, _error = select.select([self._answer], [], [], max(0.0, seconds))
         if not ready:
-            return guard.Finding(self.subject, "did not complete a write in time", stuck=True)
+            return guard.Finding(self.subject, "timed out on a test write", stuck=True)
         self._waiting = False
         text = os.read(self._answer, 4096)
         if not text:

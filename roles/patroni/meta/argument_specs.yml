@@ -47,7 +47,7 @@ argument_specs:
       patroni_watchdog:
         description:
           - Whether to use a watchdog to reset the host if Patroni cannot demote the primary in time.
-          - If set to V(automatic), Patroni uses O(patroni_watchdog_device) if the device exists.
+          - With V(automatic), Patroni uses O(patroni_watchdog_device) if the device exists.
           - With V(required), softdog is loaded on hosts without a watchdog device, and a member without a working watchdog cannot be the primary.
         type: str
         choices: ["off", automatic, required]
@@ -159,7 +159,7 @@ argument_specs:
         default: "/var/lib/postgresql/{{ cluster_platform.postgresql.version }}/{{ cluster_name }}"
       patroni_wal_dir:
         description:
-          - Directory for WAL on a dedicated disk, such as the disk's mount point. C(pg_wal) becomes a symbolic link to a subdirectory, including on
+          - WAL directory, typically the mount point of a dedicated disk. C(pg_wal) becomes a symbolic link to a subdirectory, including on
             cloned and restored members. If empty, WAL is stored in the data directory.
           - Existing members are not affected until they are reinitialized (C(patronictl reinit)).
         type: str
@@ -267,8 +267,8 @@ argument_specs:
         elements: str
         default: []
       patroni_users:
-        description: PostgreSQL users to manage. Any attributes, memberships and settings not declared for a listed user are removed. Other
-          users are not modified.
+        description: >-
+          PostgreSQL users to manage. Any attributes, memberships and settings not declared for a listed user are removed. Unlisted users are not modified.
         type: list
         elements: dict
         default: []
@@ -408,7 +408,7 @@ argument_specs:
             choices: [present, absent]
             default: present
       patroni_extensions_extra:
-        description: Additional extension definitions for O(patroni_databases[].extensions), or package overrides for a predefined extension.
+        description: Additional extension definitions for O(patroni_databases[].extensions), or package overrides for predefined extensions.
         type: list
         elements: dict
         default: []
@@ -422,7 +422,7 @@ argument_specs:
             type: list
             elements: str
           preload:
-            description: A library to add to C(shared_preload_libraries).
+            description: Library to add to C(shared_preload_libraries).
             type: str
       patroni_event_stores:
         description:
@@ -490,7 +490,7 @@ argument_specs:
             type: str
             default: akka_snapshots
           mapping:
-            description: Table and column naming scheme, either the Akka.Persistence.Sql default or the legacy PostgreSQL plugin's scheme.
+            description: Whether table and column names follow the Akka.Persistence.Sql defaults or the legacy PostgreSQL plugin.
             type: str
             choices: [default, postgresql]
             default: default
@@ -527,6 +527,7 @@ argument_specs:
         default: INFO
       patroni_start_timeout:
         description: >-
-          Maximum number of seconds to wait for a member to reach the C(running) or C(streaming) state. Cloning a large primary may require a higher value.
+          Maximum number of seconds to wait for a member to reach the C(running) or C(streaming) state.
+          The timeout is extended while a new replica is being cloned, but reinitializing a large replica may require a higher value.
         type: int
         default: 300

@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: cluster | Repair the dynamic configuration if PostgreSQL is down
+- name: cluster | Correct dynamic settings that may prevent PostgreSQL from starting
   ansible.builtin.include_tasks: repair.yml
   when: __patroni_data.state == 'running' and not __patroni_validated.checked
 

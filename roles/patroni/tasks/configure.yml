@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 # __patroni_start: false to write only the configuration.
-- name: configure | Validate optional features
+- name: configure | Validate the standby, fencing, CRL, quorum and watchdog settings
   ansible.builtin.include_tasks: validate.yml
   when: >-
     cluster_plan.patroni.standby_cluster | length > 0 or cluster_plan.patroni.fencing_program | length > 0

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Final step of an upgrade. Requiring credentials that another host does not present yet would block replication, dumps or the primary's failsafe
 # requests, so they are enforced only after every host is ready.
-- name: demand | Wait until the member uses per-user certificates
+- name: demand | Wait for the member to switch to per-user certificates
   community.postgresql.postgresql_query:
     login_unix_socket: /var/run/postgresql
     login_port: "{{ cluster_plan.ports.postgresql }}"
@@ -26,12 +26,12 @@
   register: __patroni_dumps
   when: "'backup' in group_names"
 
-- name: demand | Record whether the host is ready
+- name: demand | Record whether the host is ready for strict authentication
   ansible.builtin.set_fact:
     __patroni_ready: "{{ __patroni_dumps.matched | default(1) > 0 }}"
 
 # Hosts that have failed or are excluded by --limit count as not ready.
-- name: demand | Find the hosts that are not ready
+- name: demand | Find hosts that are not ready for strict authentication
   ansible.builtin.set_fact:
     __patroni_unready: >-
       {{ (cluster_plan.groups.postgresql + cluster_plan.groups.backup) | unique

@@ -4,11 +4,11 @@
   ansible.builtin.import_tasks: configure.yml
   tags: [patroni]
 
-- name: Wait for the members and apply the dynamic configuration
+- name: Wait for the members to start, then apply the dynamic configuration
   tags: [patroni]
   when: not ansible_check_mode or __patroni_configured.units['patroni.service'].state == 'active'
   block:
-    - name: Wait for the members and apply the dynamic configuration
+    - name: Wait for the members to start, then apply the dynamic configuration
       ansible.builtin.import_tasks: cluster.yml
 
     - name: Manage roles and databases

@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: reload | Reload Patroni again
+- name: reload | Retry the Patroni reload
   ansible.builtin.systemd_service:
     name: patroni.service
     state: reloaded

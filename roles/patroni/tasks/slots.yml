@@ -16,7 +16,7 @@
         excluded: "{{ cluster_plan.groups.postgresql | difference(ansible_play_hosts + cluster_plan.hosts_down) }}"
       register: __patroni_slots
 
-    - name: slots | Copy new replication slots to the replicas with a rolling restart
+    - name: slots | Restart the replicas one at a time to copy new replication slots
       holdfast.persistence._patroni_slots:
         step: copy
       throttle: 1

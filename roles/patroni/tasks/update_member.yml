@@ -52,7 +52,7 @@
       register: __patroni_why
       when: ansible_failed_task.action == 'holdfast.persistence.patroni_member'
 
-    - name: update_member | Report the failure
+    - name: update_member | Report the failed update
       ansible.builtin.fail:
         msg: >-
           The update failed on {{ inventory_hostname }} ({{ ansible_failed_task.name }}): {{ ansible_failed_result.msg | default('The task failed.') }}

@@ -18,7 +18,7 @@
     quiet: true
   when: cluster_plan.patroni.standby_cluster | length > 0
 
-- name: validate | Inspect the fencing command
+- name: validate | Check whether the fencing executable exists
   ansible.builtin.stat:
     path: "{{ cluster_plan.patroni.fencing_program }}"
     get_checksum: false

@@ -20,7 +20,7 @@ argument_specs:
         elements: dict
         options:
           name:
-            description: Repository name, used in messages and for the C(pgbackrest_<name>) secret.
+            description: Repository name, used in messages and in the name of the C(pgbackrest_<name>) secret.
             type: str
             required: true
           type:

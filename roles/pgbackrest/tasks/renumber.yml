@@ -4,7 +4,7 @@
   ansible.builtin.import_tasks: main.yml
 
 # A reload leaves the server listening at the old address.
-- name: renumber | Restart the server with the new IP address
+- name: renumber | Restart the pgBackRest server with the new IP address
   ansible.builtin.systemd_service:
     name: pgbackrest-server.service
     state: restarted

@@ -26,7 +26,7 @@
     upgrades: false
   register: __pgbackrest_upgraded
 
-- name: update | Restart the server
+- name: update | Restart the pgBackRest server
   ansible.builtin.systemd_service:
     name: pgbackrest-server.service
     state: restarted

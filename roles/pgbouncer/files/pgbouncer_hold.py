@@ -95,7 +95,7 @@ class Pools:
                 return console.rows(command)
 
             if ended := pause_all(ask, Refusal):
-                print(f"closed the session-mode connections to {', '.join(ended)}")
+                print(f"closed session-pooled connections to these databases: {', '.join(ended)}")
 
     def wait_paused(self, deadline: float) -> bool:
         """Wait for an external pause and return whether one occurred. Assume it did if PgBouncer cannot report its state."""
@@ -242,7 +242,7 @@ def release() -> int:
         if pools.resume(before):
             print("resumed the pools left paused by an earlier operation")
     except Refusal as error:
-        print(f"the pools could not be resumed: {error}", file=sys.stderr)
+        print(f"failed to resume the pools: {error}", file=sys.stderr)
         return 1
     os.unlink(MARK)
     return 0

@@ -11,7 +11,7 @@ argument_specs:
     version_added: 0.1.0
     options:
       pgbouncer_listen_address:
-        description: Address to listen on. C(*) means all addresses and is required for the virtual IP.
+        description: Address to listen on. C(*) means all addresses and is required if you use a virtual IP.
         type: str
         default: "*"
       pgbouncer_client_certificates:
@@ -73,7 +73,8 @@ argument_specs:
         description:
           - Databases for which to create a session-pooled alias with the C(_session) suffix. Use the alias for C(LISTEN), C(SET), session-level advisory
             locks, and drivers that are incompatible with transaction pooling.
-          - Planned operations such as C(switchover.yml) close session-pooled connections as late as possible, but do not wait for them to finish. Clients
+          - Planned operations such as C(switchover.yml) close session-pooled connections while pausing the pools, even if the sessions are still active.
+            Clients
             can reconnect once the pools resume.
           - Defaults to all declared databases.
         type: list

@@ -6,5 +6,5 @@ preflight_extra_groups: []
 preflight_extra_variables: []
 preflight_free_mib: 2048
 
-# Whether to also return the problems as structured data.
+# Whether to also return validation findings as structured data.
 preflight_details: false

@@ -5,7 +5,7 @@ argument_specs:
     short_description: Validate the inventory and hosts before making changes
     description:
       - Inspects every host in a single read-only task, then validates the entire inventory on the controller.
-      - Reports all problems together, each with its location, the expected value and a remedy. This role makes no changes.
+      - Reports all problems together, each with its location, the expected value and a suggested fix. This role makes no changes.
     author: The holdfast.persistence authors (@holdfast)
     version_added: 0.1.0
     options:
@@ -32,6 +32,6 @@ argument_specs:
         type: int
         default: 2048
       preflight_details:
-        description: Whether to return the problems as structured data in addition to the human-readable report.
+        description: Whether to return validation findings as structured data in addition to the human-readable report.
         type: bool
         default: false

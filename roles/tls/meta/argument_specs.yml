@@ -23,7 +23,7 @@ argument_specs:
         description:
           - Directory on the controller that contains C(ca.crt) and the C(hosts/<host>/<service>.pem) files, each with a private key and certificate.
             The services are C(etcd), C(etcd-client), C(postgresql), C(pgbouncer), C(haproxy), C(valkey), C(pgbackrest), C(backup), C(monitoring) and
-            C(exporter). Files for the PostgreSQL users C(replicator), C(rewinder) and C(dumper) follow the same naming scheme.
+            C(exporter). For the PostgreSQL users C(replicator), C(rewinder) and C(dumper), replace C(<service>) with the user name.
           - C(clients-ca.crt) is the CA for users and applications. Certificates issued by this CA are not accepted for connections between members.
           - The pgBackRest certificate must also list the host's IP address as a DNS subject alternative name, because pgBackRest matches addresses against
             DNS entries.
@@ -41,8 +41,8 @@ argument_specs:
             type: str
             required: true
             description:
-              - Common name and file name of the certificate. May contain letters, digits, C(-), C(_) and C(.). It must not match a host name or one
-                of the collection's internal users, or start with a service prefix (C(backup-), C(monitoring-), C(pgbackrest-)).
+              - Common name and file name of the certificate. May contain letters, digits, C(-), C(_) and C(.). Must not match a host name or an internal
+                user name, or start with a service prefix (C(backup-), C(monitoring-), C(pgbackrest-)).
           forms:
             type: list
             elements: str
@@ -78,7 +78,7 @@ argument_specs:
         default: 0
         description:
           - Validity period of new O(tls_clients) certificates, in days. V(0) uses O(tls_days).
-          - A leaked certificate remains valid until it expires, so use a short period if you deploy renewed certificates automatically.
+          - A leaked certificate remains valid until it expires, so use a short validity period if you deploy renewed certificates automatically.
       tls_renew_days:
         type: int
         default: 30

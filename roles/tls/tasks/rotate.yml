@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: rotate | Require the internal provider for CA rotation
+- name: rotate | Verify that the CA is managed by the collection
   ansible.builtin.assert:
     that: cluster_plan.tls.provider == 'internal' or tls_rotation_step == 'leaves'
     fail_msg: >-

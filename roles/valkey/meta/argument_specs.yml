@@ -7,7 +7,8 @@ argument_specs:
       - Runs one or more Valkey instances on each host in the C(valkey) group and joins them into one cluster.
       - If O(valkey_mode=replication), the role deploys one primary with replicas and Sentinel instead.
       - TLS is required for clients, replication and the cluster bus. The C(default) user is disabled.
-      - Whenever possible, changes to settings, users, passwords and certificates are applied without a restart or dropped connections. Other changes
+      - Whenever possible, changes to settings, users, passwords and certificates are applied without restarting instances or dropping connections. Other
+        changes
         trigger a rolling restart, one shard at a time, starting with the replicas. Check mode reports the required restarts.
     author: The holdfast.persistence authors (@holdfast)
     version_added: 0.1.0
@@ -32,7 +33,7 @@ argument_specs:
             type: int
             required: true
           maxmemory:
-            description: Memory limit for data, for example V(2gb). Defaults to an equal share of O(valkey_memory_fraction).
+            description: Memory limit for data, for example V(2gb). Defaults to an equal share of the memory allocated by O(valkey_memory_fraction).
             type: str
           weight:
             description: Relative weight that determines the instance's share of the hash slots when it is a primary.
@@ -162,7 +163,7 @@ argument_specs:
         type: float
         default: 0
       valkey_migration_max_key_mib:
-        description: Size limit for migrated keys, in MiB. Migrating a key blocks the server. V(0) means no limit.
+        description: Maximum size of a key that can be migrated, in MiB. Migrating a key blocks the server. V(0) means no limit.
         type: int
         default: 64
       valkey_migration_check_room:

@@ -3,7 +3,7 @@
 - name: Write and apply the configuration
   ansible.builtin.import_tasks: configure.yml
 
-- name: Start the servers
+- name: Start the Valkey instances
   ansible.builtin.import_tasks: service.yml
 
 # Check mode can only inspect servers that are running.
@@ -23,7 +23,7 @@
   run_once: true
   when: cluster_plan.valkey.mode == 'cluster' and (not ansible_check_mode or __valkey_configured.running) and cluster_plan.down.valkey | length == 0
 
-- name: Wait for the replicas and Sentinels
+- name: Wait until the replicas and Sentinels are healthy
   ansible.builtin.import_tasks: healthy.yml
   vars:
     __valkey_patience: 120

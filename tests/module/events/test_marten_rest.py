@@ -124,7 +124,7 @@ def test_a_carried_table_gets_the_rows_that_it_lacks_or_is_refused_by_name(serve
     store.export("source", carry=("mt_news",))
     server.run("target", OWN_EVENT.format(number=500) + "INSERT INTO events.mt_news (body) VALUES ('[2]')")
     before = server.tables("target")
-    with pytest.raises(Refusal, match="table mt_news: the store has different rows with the same keys"):
+    with pytest.raises(Refusal, match="table mt_news: the store has rows with the same keys but different values"):
         store.load("target", mode=mode)
     assert server.tables("target") == before
     assert store.load("target", mode=mode, on_conflict="skip").conflicts[0].startswith("mt_news: ")

@@ -108,7 +108,7 @@ def test_restore_under_another_name_and_of_single_tables(servers: tuple[Server, 
     assert "pg_cron and its jobs were not restored" in restore(server, into="copy")["warnings"][0]
     verify(lambda sql: server.ask(sql, "copy"), CASES.keys() - {"pg_cron"})
     for table in ("public.readings", "public.invoices"):
-        with pytest.raises(Refusal, match=f"The rows of {table} are stored in other tables"):
+        with pytest.raises(Refusal, match=f"The rows of {table} are stored in child tables"):
             restore(server, tables=(table,), replace=True)
     restore(server, tables=("public.places",), replace=True)
     verify(lambda sql: server.ask(sql, "orderdb"))

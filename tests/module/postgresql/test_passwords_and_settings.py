@@ -134,7 +134,7 @@ def test_a_role_that_is_missing_stops_it_before_anything_changes(cluster, server
         {"name": "nobody at all", "password": "another long one"},
     ]
     message = fail_module("postgresql_passwords", {"users": users, **socket_of(server)})
-    assert "The roles nobody at all do not exist, so nothing was changed" in message
+    assert "Nothing was changed because these roles do not exist: nobody at all" in message
     login(cluster, "the old one").close()
 
 

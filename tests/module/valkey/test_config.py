@@ -184,7 +184,7 @@ def test_users_that_the_server_refuses_stay_as_they_were(running: Host) -> None:
     reported = fail_module("_valkey_config", running.arguments())
     assert (
         f"valkey {running.port}: " in reported
-        and "The previous ACL remains in effect. Correct valkey_users." in reported
+        and "The previous ACL remains in effect. Fix the error in valkey_users." in reported
     )
     assert (running.folder / "users.acl").read_text() == before
     assert running.ask("ACL", "LIST") == users

@@ -135,7 +135,7 @@ def servers() -> Iterator[ValkeyServers]:
         ),
         ({"layout": [("1", "0-5460"), ("2", "5470-10922"), ("3", "10923-16383")]}, "slots unassigned: 5461-5469"),
         ({"pins": [("1", "1-3"), ("2", "3")]}, "Slots 3 are assigned to both node1"),
-        ({"pins": [("1", "0-16384")]}, "not a valid slot range within 0-16383"),
+        ({"pins": [("1", "0-16384")]}, "not a valid slot range (slots are numbered 0-16383)"),
         ({"pins": [("9", "1")]}, "node9 is not a member of the cluster. Choose from node1"),
         ({"pins": [("4", "1")]}, "node4 is a replica of node1"),
         ({"drain": ["1", "2", "3"]}, "cannot be assigned to any node"),

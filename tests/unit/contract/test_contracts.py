@@ -129,7 +129,7 @@ def test_target_host_must_exist_and_match_the_tags() -> None:
 
     assert faults("b", "all") == faults("a", "etcd", "valkey") == []
     assert faults("", "all") == ["remove_node_host is ''. Choose from a, b"]
-    assert faults("b", "etcd") == ["--tags etcd does not apply to b. Choose from host"]
+    assert faults("b", "etcd") == ["--tags etcd does not apply to b. Valid tags: host"]
 
 
 def test_a_tag_without_its_hosts_is_refused() -> None:
@@ -231,7 +231,7 @@ def test_an_old_name_of_a_role_is_answered_with_its_successors() -> None:
 
 def test_a_variable_of_another_playbook_is_refused() -> None:
     assert refused("restore_valkey", "restore_tables") == [
-        "restore_tables belongs to restore_logical.yml and has no effect here. Remove it"
+        "restore_tables applies only to restore_logical.yml and has no effect here. Remove it"
     ]
 
 

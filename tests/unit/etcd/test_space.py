@@ -51,7 +51,7 @@ def test_a_member_that_does_not_answer_is_named_as_it_would_raise_the_alarm_agai
 
 def test_a_member_with_other_data_comes_first() -> None:
     sick = cluster(900, 900, 900, alarms=("1",))
-    with pytest.raises(Refusal, match="node3 has inconsistent data"):
+    with pytest.raises(Refusal, match="inconsistent data on node3"):
         plan(dataclasses.replace(sick, alarms=(*sick.alarms, Alarm("3", "CORRUPT"))), QUOTA)
 
 

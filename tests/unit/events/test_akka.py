@@ -69,7 +69,7 @@ def test_tags_and_metadata_are_there_where_the_application_has_them():
         ([], "default", "Schema public contains nothing"),
         (default()[:1], "default", r"Table public\.snapshot"),
         (default(sequence=None), "default", "ordering has no sequence"),
-        (default(row("public", "tags", ["tag"], ["tag"])), "default", "tags has no column ordering_id"),
+        (default(row("public", "tags", ["tag"], ["tag"])), "default", "tags has no ordering_id column"),
         (
             [row("public", "journal", ["id"], ["id"]), *default()[1:]],
             "default",

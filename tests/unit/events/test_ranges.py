@@ -40,9 +40,9 @@ def test_a_time_is_taken_with_its_offset_and_told_in_utc():
 @pytest.mark.parametrize(
     ("given_", "words"),
     [
-        ({"since": "yesterday"}, "since is 'yesterday'. Expected a timestamp such as"),
+        ({"since": "yesterday"}, "since is 'yesterday', which cannot be parsed. Expected a timestamp such as"),
         ({"until": "2026-01-31T12:00:00"}, "has no UTC offset"),
-        ({"since": "2026-02-01T00:00:00Z", "until": "2026-02-01T00:00:00Z"}, "must be earlier than until"),
+        ({"since": "2026-02-01T00:00:00Z", "until": "2026-02-01T00:00:00Z"}, "must be earlier than 'until'"),
         ({"archived": "perhaps"}, "archived is 'perhaps'. Choose from include, exclude, only"),
     ],
 )

@@ -290,7 +290,7 @@ def test_valkey_is_kept(made: Plan) -> None:
     assert "The cluster runs Redis" in reported
     assert "without TLS" in reported
     assert "The role will disable the default user" in reported
-    assert "all but the newest" in texts(made, "secret")
+    assert "the older ones" in texts(made, "secret")
 
 
 def test_what_has_no_place_is_told_of(made: Plan) -> None:
@@ -366,7 +366,7 @@ def test_one_name_for_two_hosts_is_refused() -> None:
 
 
 def test_hosts_without_a_cluster_are_refused() -> None:
-    with pytest.raises(Refusal, match="Neither Patroni nor a Valkey cluster is running on a, b"):
+    with pytest.raises(Refusal, match="No Patroni or Valkey cluster is running on a, b"):
         plan([Host("a", {}), Host("b", {})], plain(definitions.defaults()), plain(definitions.constants()))
     with pytest.raises(Refusal, match=r"adopt\.yml to convert a standalone server"):
         plan(

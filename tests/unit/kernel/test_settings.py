@@ -41,5 +41,5 @@ def test_chosen_value_of_a_list():
 
 
 def test_refusals_are_one_sentence():
-    text = explain({"vm.b": "read-only on this machine", "vm.a": "read-only on this machine", "x": "unknown"})
-    assert text == "Some kernel settings were not applied (read-only on this machine: vm.a, vm.b; unknown: x)."
+    text = explain({"vm.b": "read-only on this host", "vm.a": "read-only on this host", "x": "unknown"})
+    assert text == "Some kernel settings were not applied (read-only on this host: vm.a, vm.b; unknown: x)."

@@ -160,7 +160,7 @@ def test_password_change_restarts_pods() -> None:
             replace(
                 tier(), postgresql=postgresql(databases=[{"name": n, "owner": "orderuser"} for n in ("a_b", "a-b")])
             ),
-            "a_b, a-b, which map to the same Kubernetes name",
+            "a_b, a-b map to the same Kubernetes name",
         ),
         (
             replace(tier(kubernetes_bootstrap="replica"), postgresql=postgresql(replication_networks=[])),

@@ -101,7 +101,7 @@ def test_it_leaves_where_another_can_take_over() -> None:
 @pytest.mark.parametrize(
     ("cluster", "sick", "token", "reason"),
     [
-        (CLUSTER, (), "node2", "node2 has already stepped down, and only one host may be out of service at a time"),
+        (CLUSTER, (), "node2", "node2 is already out of service, and only one host may be down at a time"),
         (replace(CLUSTER, paused=True), (), "", "Patroni is paused"),
         (
             Cluster((replace(LEADER, role="replica"), replace(FIT, role="leader"))),

@@ -33,4 +33,6 @@ def test_a_backup_without_a_backup_host_or_a_repository(tmp_path: Path) -> None:
         check=False,
     )
     assert done.returncode != 0
-    assert "Nothing was backed up. You requested all engines. Available engines: none." in " ".join(done.stdout.split())
+    assert "Nothing was backed up. You requested all backups. Configured backups: none." in " ".join(
+        done.stdout.split()
+    )

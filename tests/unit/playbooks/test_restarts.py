@@ -70,7 +70,7 @@ def test_deferred_restarts_run_on_one_host_at_a_time() -> None:
     deferred = [task for _place, task in all_tasks() if "deferred" in str(task.get(SERVICE, {}).get("units"))]
     assert len(deferred) >= 4
     # Neither task interrupts a running service.
-    parallel = ["Start keepalived", "firewall | Load or delete the rules"]
+    parallel = ["Start keepalived", "firewall | Load or delete the firewall rules"]
     assert [task["name"] for task in deferred if task.get("throttle") != 1] == parallel
 
 

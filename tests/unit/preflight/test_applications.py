@@ -9,7 +9,7 @@ from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.var
 
 def test_an_application_without_users_is_named(sample) -> None:
     problem = sample.variables(cluster_applications=[{"name": "idle"}]).only("application_clash")
-    assert "application idle does not define databases" in problem.found
+    assert "application idle does not define 'databases'" in problem.found
 
 
 def test_a_tier_without_hosts_serves_no_application(sample) -> None:

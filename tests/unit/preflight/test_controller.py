@@ -61,7 +61,7 @@ def test_exposed_or_git_tracked_secrets_are_reported(sample, tmp_path):
         "secrets_exposed",
         "secrets_tracked",
     ]
-    assert "and read 1 file" in verdict.warnings[0].found
+    assert "including 1 file" in verdict.warnings[0].found
 
 
 def test_fresh_hosts_without_a_directory_are_a_new_cluster(sample):

@@ -59,7 +59,7 @@ def test_a_whole_build_of_another_collection_is_outdated(other: dict[str, str]) 
         (on_host({path: text for path, text in program().items() if path != "example.py"}), "example.py is missing"),
         (on_host({path: text for path, text in program().items() if path != "VERSION"}), "VERSION is missing"),
         (on_host({**program(), "VERSION": ""}), "VERSION content differs"),
-        (on_host({**program(), "more.py": ""}), "more.py is not part of the build"),
+        (on_host({**program(), "more.py": ""}), "more.py is an unexpected file"),
         (on_host(program(), owner="postgres"), "example.py is owned by postgres:postgres, not root:root"),
         (on_host(program(), mode=0o666), "example.py has mode 0666, not 0644"),
     ],

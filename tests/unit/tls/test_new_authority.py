@@ -35,7 +35,9 @@ def params(folder: Path) -> dict[str, object]:
 
 def test_directory_not_matching_the_cluster_is_rejected_without_changes(tmp_path: Path) -> None:
     folder = tmp_path / "tls"
-    with pytest.raises(Refusals, match=r"tls/ca.crt is missing. Only site.yml can create a CA.*Copy the directory"):
+    with pytest.raises(
+        Refusals, match=r"tls/ca.crt is missing. Only site.yml can create a CA.*Copy the secrets directory"
+    ):
         collect(params(folder), check_mode=False, now=NOW)
     assert not folder.exists()
 

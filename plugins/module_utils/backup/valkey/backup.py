@@ -117,7 +117,7 @@ def _source(view: View, servers: Mapping[str, Server], primary: Node, desired: s
         return max(fit, key=lambda node: (servers[node.id].offset, node.id))
     if desired == REPLICA:
         raise Refusal(
-            f"{primary.endpoint} has no connected replica with at most {READY_LAG} bytes of lag",
+            f"{primary.endpoint} has no connected replica within {READY_LAG} bytes of its replication offset",
             "Wait for a replica to catch up, or set source to auto",
         )
     return primary

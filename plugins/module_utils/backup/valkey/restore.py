@@ -213,7 +213,10 @@ def load_state(content: Mapping[str, Any]) -> State:
         parts = {name: Part(**part) for name, part in content["parts"].items()}
         return State(**{**content, "cluster": tuple(content["cluster"]), "parts": parts})
     except (KeyError, TypeError, AttributeError) as error:
-        raise Refusal(f"Cannot parse the state of the last restore: {error!r}", "Delete the state file") from error
+        raise Refusal(
+            f"Cannot parse the state of the last restore: {error!r}",
+            "Delete the valkey.json state file under backup_dir",
+        ) from error
 
 
 def is_same(state: State | None, label: str, members: Iterable[str]) -> bool:

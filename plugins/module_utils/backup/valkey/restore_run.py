@@ -110,7 +110,8 @@ class Target:
             view, _entry = backup_take.inspect(fleet, self._nodes)
             if view.unassigned:
                 raise Refusal(
-                    "Some slots are unassigned", "Repair the cluster, then rerun the playbook to resume the restore"
+                    "Some hash slots are unassigned",
+                    "Repair the cluster, then rerun the playbook to resume the restore",
                 )
             return view
 
@@ -251,7 +252,8 @@ class Restoring:
         if keys and self.desired.existing == restore.REFUSE:
             raise Refusal(
                 f"The cluster already contains {quantity(keys, 'key')}",
-                "Nothing was changed. Restore into an empty cluster, or set restore_existing (module option: existing) to replace or flush",
+                "Nothing was changed. Restore into an empty cluster, or set restore_existing "
+                "(module option: existing) to 'replace' or 'flush'",
             )
         state = State(found.label, tuple(sorted(members)), self.desired.existing if keys else restore.REFUSE)
         return state, found.manifest, view
@@ -425,7 +427,7 @@ class _Crew:
             if wrong:
                 source.stop()
                 raise Refusal(
-                    f"{len(wrong)} of {compared} keys from {shard.file} do not match the cluster, including {wrong[0]}",
+                    f"{len(wrong)} of {compared} keys from {shard.file} are missing or different in the cluster, including {wrong[0]}",
                     "Find out what is writing to the cluster, then flush the cluster and rerun the restore",
                 )
         source.stop()

@@ -99,7 +99,7 @@ def _slots(slots: Sequence[Mapping[str, Any]], version: int) -> Iterator[tuple[s
         yield (
             "slots",
             f"the logical replication slots {_list(names)} cannot be migrated from PostgreSQL {version}. Resynchronize their consumers "
-            "after the upgrade (accept: slots)",
+            "after the upgrade (override with upgrade_accept: slots)",
         )
         return
     lost = [slot["name"] for slot in slots if slot["lost"]]
@@ -155,7 +155,7 @@ def partitioned(items: Collection[Moved]) -> Iterator[tuple[str, str]]:
         yield (
             "partitions",
             f"{_list(names)} are range-partitioned on text columns, so a sort order change in the new version could leave rows in "
-            "the wrong partition. Compare the sort order first, or accept the risk (accept: partitions)",
+            "the wrong partition. Compare the sort order first, or accept the risk (set upgrade_accept: partitions)",
         )
 
 
@@ -180,7 +180,7 @@ def rehearsed(errors: str, version: int) -> Iterator[tuple[str, str]]:
         yield (
             "schema",
             f"PostgreSQL {version} rejected part of the schema: {'; '.join(found[:5])}. Alter or drop the affected objects, "
-            "or accept that pg_upgrade may fail after the cluster is stopped (accept: schema)",
+            "or accept that pg_upgrade may fail after the cluster is stopped (set upgrade_accept: schema)",
         )
 
 

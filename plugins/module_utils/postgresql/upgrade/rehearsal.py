@@ -40,7 +40,7 @@ def rehearse(old: Server, new: Server, probes: Sequence[Mapping[str, str]], jobs
     reported = old.read(queries.SERVER)
     if reported["version"] >= new.version:
         raise Refusal(
-            f"the backup is from PostgreSQL {reported['version']} and cannot be upgraded to {new.version}. Increase upgrade_version"
+            f"the backup is from PostgreSQL {reported['version']} and cannot be upgraded to {new.version}. Set a newer upgrade_version"
         )
     databases = old.read(queries.DATABASES)
     sorted_before = {database: old.read(queries.SORTED, database) for database in databases}

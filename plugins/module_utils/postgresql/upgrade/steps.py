@@ -101,8 +101,8 @@ def refuse_back(state: Mapping[str, Any], accepted: Collection[str] = ()) -> Non
     if not reached(state, OPEN) or (is_copy(state) and WRITES in accepted):
         return
     raise Refusal(
-        f"PostgreSQL {state['new']} is already accepting writes, which would be lost in a rollback",
-        "To roll back anyway, accept the data loss (accept: writes)"
+        f"PostgreSQL {state['new']} is already accepting writes. Rolling back would discard them",
+        "To roll back anyway, accept the data loss by setting upgrade_accept: writes"
         if is_copy(state)
         else "To roll back, restore the last pre-upgrade backup on hosts running the old version",
     )

@@ -239,7 +239,7 @@ def share_memory(total: int, fraction: float, fixed: Mapping[int, int | None]) -
     open_ports = [port for port, size in fixed.items() if size is None]
     part = (budget - demanded) // len(open_ports) // _GRAIN * _GRAIN if open_ports else 0
     if open_ports and part < _GRAIN:
-        found = f"{max(budget - demanded, 0)} bytes are left for the {len(open_ports)} instances without maxmemory"
+        found = f"only {max(budget - demanded, 0)} bytes are left for the {len(open_ports)} instances that do not set maxmemory"
         raise Refusal(
             f"valkey_memory_fraction: {found}",
             "Increase valkey_memory_fraction, or lower maxmemory on the other instances.",

@@ -172,7 +172,9 @@ def templates(
     for parsed in requested.values():
         missing = [name for name in ("aclfile", "dir", "unixsocket") if not parsed.get(name)]
         if missing:
-            raise Refusal(f"config: directive {missing[0]} is missing", "Add it to the configuration.")
+            raise Refusal(
+                f"config: directive {missing[0]} is missing", "Add the directive to the instance's configuration."
+            )
     check_apart(requested)
     return found
 
@@ -246,7 +248,7 @@ def _check_limits(port: int, changes: Mapping[str, str], server: Running) -> Non
     if new and used >= FULL * new and not evicts and (lowered or evicted):
         reject(
             "maxmemory" if lowered else "maxmemory-policy",
-            f"writes would fail because the server already uses {used} bytes",
+            f"writes would fail because the server is already using {used} bytes of memory",
             "Increase maxmemory, or reduce memory usage first by deleting keys or adding a shard",
         )
     clients, (old, new) = actual("connected_clients") + actual("cluster_connections"), limits("maxclients")

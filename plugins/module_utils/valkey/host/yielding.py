@@ -52,7 +52,7 @@ def outcome(replicas: Mapping[str, Mapping[str, str]], settings: Mapping[str, st
         info.get("role") == "master" or info.get("master_link_down_since_seconds") == "-1" for info in replicas.values()
     )
     if restarted and "0" not in (settings.get(f"cluster-{word}-validity-factor") for word in ("replica", "slave")):
-        return "All replicas have also restarted and cannot be elected. Starting with the local data."
+        return "All replicas have also restarted, so they cannot be elected. Starting with the local data."
     return ""
 
 

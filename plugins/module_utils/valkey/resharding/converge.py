@@ -304,7 +304,7 @@ def _check_no_failover(before: States, after: States, names: Mapping[str, str]) 
     ]
     if promoted:
         raise Refusal(
-            f"A shard failed over to {', '.join(promoted)} during slot migration, so recent writes may be lost",
+            f"A shard failed over to {', '.join(promoted)} during slot migration, so recent writes may have been lost",
             "Check the former primary's log, then rerun the playbook to complete the migration.",
         )
 

@@ -188,7 +188,7 @@ def test_shares_never_exceed_the_fraction(total, fraction, open_instances):
 def test_more_memory_than_the_host_has_is_refused():
     with pytest.raises(Refusal, match="the host has only 1073741824"):
         config.share_memory(GIB, 0.5, {7001: GIB, 7002: 1})
-    with pytest.raises(Refusal, match="valkey_memory_fraction: 0 bytes are left for the 1 instances"):
+    with pytest.raises(Refusal, match="valkey_memory_fraction: only 0 bytes are left for the 1 instances"):
         config.share_memory(GIB, 0.5, {7001: GIB, 7002: None})
 
 

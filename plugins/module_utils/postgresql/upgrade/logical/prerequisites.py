@@ -38,7 +38,8 @@ def of_server(
     if names:
         yield (
             "slots",
-            f"the logical replication slots {', '.join(names)} will not be migrated. Resynchronize their consumers (accept: slots)",
+            f"the logical replication slots {', '.join(names)} will not be migrated. "
+            "Resynchronize their consumers (override with upgrade_accept: slots)",
         )
     free = free_senders(means)
     if free <= databases:
@@ -68,13 +69,13 @@ def of_database(name: str, contents: Mapping[str, Any]) -> Iterator[tuple[str, s
         yield (
             "slots",
             f"{name} has subscriptions ({', '.join(contents['subscriptions'])}) that will not be migrated. Recreate them "
-            "after the upgrade (accept: slots)",
+            "after the upgrade (override with upgrade_accept: slots)",
         )
     passing = [table["name"] for table in contents["tables"] if not table["logged"] and table["bytes"]]
     if passing:
         yield (
             "unlogged",
-            f"{name} has unlogged tables ({_some(passing)}) that will be empty after the upgrade (accept: unlogged)",
+            f"{name} has unlogged tables ({_some(passing)}) that will be empty after the upgrade (override with upgrade_accept: unlogged)",
         )
     for table in contents["tables"]:
         if table["logged"]:
@@ -83,7 +84,7 @@ def of_database(name: str, contents: Mapping[str, Any]) -> Iterator[tuple[str, s
 
 def of_extensions(database: str, installed: Collection[str]) -> Iterator[tuple[str, str]]:
     """Yield a problem for each unsupported extension, in the same format as of_server()."""
-    reasons = {"timescaledb": "new chunks are not replicated", "pg_cron": "jobs could run on both servers"}
+    reasons = {"timescaledb": "new chunks are not replicated", "pg_cron": "scheduled jobs could run on both servers"}
     for name, reason in reasons.items():
         if name in installed:
             yield "", f"{database} uses the extension {name}, whose {reason}. Use upgrade_way=in_place"
@@ -94,8 +95,8 @@ def _of_table(database: str, table: Mapping[str, Any]) -> Iterator[tuple[str, st
     if table["computed"]:
         yield (
             "",
-            f"the key of {table['name']} in {database} has a generated column, which is not replicated. Use another unique index as "
-            "the REPLICA IDENTITY",
+            f"the replica identity of {table['name']} in {database} has a generated column, which is not replicated. "
+            "Use another unique index as the REPLICA IDENTITY",
         )
     elif not table["key"] and table["incomparable"]:
         yield (

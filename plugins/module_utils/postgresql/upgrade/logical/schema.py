@@ -28,7 +28,7 @@ def carry_roles(old: Server, new: Server) -> None:
     reported = new.hear("psql", "--no-psqlrc", "--quiet", *new.reach("template1"), given=text)
     # Existing roles are updated by the ALTER ROLE statements that follow.
     if errors := [text for text in prerequisites.said(reported) if not _MADE.search(text)]:
-        raise Refusal(f"Cannot restore all roles on PostgreSQL {new.version}: {'; '.join(errors[:5])}")
+        raise Refusal(f"Some roles could not be restored on PostgreSQL {new.version}: {'; '.join(errors[:5])}")
 
 
 def fingerprint(old: Server, database: str) -> str:
