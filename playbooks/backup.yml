@@ -64,7 +64,7 @@
         that: ansible_play_hosts | map('extract', hostvars, '__program_result') | select('changed') | length > 0
         fail_msg: >-
           Nothing was backed up because the primary is not among the selected hosts ({{ ansible_play_hosts | join(', ') }}). Find the primary with status.yml,
-          then rerun the playbook.
+          then rerun the playbook with that host included.
         quiet: true
       run_once: true
       # A failed host has already reported its error.

@@ -28,7 +28,7 @@
       run_once: true
       when: __clone.problems | length > 0
 
-    - name: Check that the clone has its own secrets directory
+    - name: Check that the clone uses a separate secrets directory
       ansible.builtin.fail:
         msg: "{{ cluster_plan.secrets_dir }} is the source cluster's secrets directory. Set a different cluster_secrets_dir. No host was changed."
       run_once: true

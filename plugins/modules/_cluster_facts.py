@@ -689,7 +689,7 @@ def valkey_facts(server: ValkeyServer, username: str, password: str | None) -> d
     error = server.login(username, password)
     if error and not server.path:
         raise Refusal(
-            f"login to {server.program} on port {server.port} failed ({error}), and its configuration file is not in valkey_config_dirs",
+            f"login to {server.program} on port {server.port} failed ({error}), and no configuration file was found in valkey_config_dirs",
             "Set valkey_username and valkey_password to the credentials of a user that can read the configuration",
         )
     live: dict[str, str] = {}

@@ -15,7 +15,7 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Do not call this module directly. It documents the C(_progress) action plugin, which is assigned to long-running modules in
+  - Do not call this module directly. It documents the C(_progress) action plugin, which runs the long-running modules listed in
     C(meta/runtime.yml).
   - Prints the progress, rate and remaining time every 10 seconds, or the elapsed time if no progress information is available.
 options: {}

@@ -49,7 +49,7 @@ AUTOBASE = {
 HEAD = """# Failover downtime
 
 Downtime is the longest interval without an acknowledged write during an [injected fault](../faults.md).
-All times are in seconds and include some CPU contention, because the hosts, clients and probes share two cores.
+All times are in seconds. The hosts, clients and probes share two cores, so CPU contention affects the results.
 
 To add measurements to this page, run `make bench BENCH=failover` or `make faults`.
 
@@ -62,12 +62,12 @@ WAYS = """The columns are defined as follows:
   The table shows the longer of the two.
 - Valkey downtime is measured on the worst-affected shard, without `WAIT`.
 - Pool errors are the errors received by all PgBouncer clients combined.
-- SQLSTATE 25006 counts the writes that reached a read-only server.
+- The SQLSTATE 25006 column counts writes that reached a read-only server.
 - Recovery is the time from the end of the fault until the cluster is healthy.
 """
 BESIDE = """## Comparison with autobase
 
-autobase was measured with its default settings on three similar Debian 13 hosts, with a client writing through HAProxy every 10 ms.
+autobase was measured with its default settings on three similar Debian 13 hosts. A client wrote through HAProxy every 10 ms.
 
 | Fault | Individual autobase runs | Median for autobase | Median for holdfast | Ratio |
 |---|---|---|---|---|
@@ -83,7 +83,7 @@ The client uses valkey-py with a 2 s timeout and refreshes the topology after ea
 PARTS = """
 - Electing a new primary takes 8 to 9 s with a node timeout of 5 s. [Client libraries](valkey.md#downtime-by-client-library)
   can add further delay.
-- The lab has one replica per shard, so `WAIT 1` cannot succeed after a failover until the old primary rejoins.
+- The test cluster has one replica per shard, so `WAIT 1` cannot succeed after a failover until the old primary rejoins.
   With `valkey_replicas: 2`, writes that use `WAIT 1` [resume after 9 s](valkey.md#downtime-by-replica-count).
 - Without `WAIT`, the longest `deaf`, `mute` and `half cut` outages occurred because the client kept querying the isolated node.
   On 2026-12-27, the test was changed to recreate the client after `CLUSTERDOWN`. Downtime was then at most 4.1 s in 18 trials.
@@ -101,7 +101,7 @@ when the primary was isolated from its peers but still reachable by clients. No 
 """
 CHANCE = """## Random schedules
 
-`make faults ARGS='--seeds 1-100'` injects two or three faults per seed, usually overlapping, while all workloads run.
+`make faults ARGS='--seeds 1-100'` injects two or three faults per seed while all workloads are running. The faults usually overlap.
 After each fault sequence, the test verifies that the cluster recovers automatically and that no acknowledged write was lost.
 """
 

@@ -190,7 +190,7 @@ def conditions(found: Sequence[Mapping[str, Any]]) -> list[str]:
         return []
     dates, loads = sorted({one["date"] for one in found}), [one["load"] for one in found]
     when = dates[0] if len(dates) == 1 else f"{dates[0]} to {dates[-1]}"
-    versions = "; ".join(sorted({one["versions"] for one in found}))
+    versions = ". Other runs used ".join(sorted({one["versions"] for one in found}))
     machine = f"{max(one['cores'] for one in found)} cores"
     return [
         f"These tests ({when}) ran on {machine} with a load average of {min(loads)} to {max(loads)}. Package versions: {versions}."

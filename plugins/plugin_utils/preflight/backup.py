@@ -86,7 +86,7 @@ def entry_faults(entry: Mapping[str, Any], inventory: Inventory) -> Iterator[_Fa
     if kind == "host" and not members:
         yield (
             "type",
-            "type is host, but the backup group is empty",
+            "type is 'host', but the 'backup' inventory group is empty",
             "a repository host",
             "Add a host to the backup group.",
         )

@@ -795,7 +795,7 @@ def test_exporters_of_valkey_have_ports_where_the_cluster_is_watched(sample):
     assert problem.found == "postgresql and exporter of Valkey instance 7001"
     high = sample.variables(valkey_instances=[{"port": 7001}, {"port": 50000}])
     assert high.rules() == []
-    assert high.groups(monitoring=("node1",)).only("port_range").allowed.startswith("1024 to 45535")
+    assert high.groups(monitoring=("node1",)).only("port_range").allowed.startswith("a port from 1024 to 45535")
 
 
 def test_balancers_have_the_same_ports(sample):

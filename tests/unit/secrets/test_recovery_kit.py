@@ -57,7 +57,7 @@ def test_new_credentials_make_the_kit_outdated_but_not_useless(kit: str, tmp_pat
         ({"pgbackrest_repositories": [{**S3, "passphrase": "secret three"}]}, "a different passphrase for s3"),
         (
             {"secrets": {"pgbackrest_s3": "secret three"}},
-            "pgbackrest_s3 differs from the file in the secrets directory",
+            "pgbackrest_s3 in the recovery kit differs from the file in the secrets directory",
         ),
     ],
 )

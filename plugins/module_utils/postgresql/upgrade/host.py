@@ -116,7 +116,9 @@ class Host:
             return []
         noted = steps.is_noted(self.state)
         if noted and steps.is_copy(self.state) and not copy:
-            return [f"{new} contains data from a logical replication upgrade. Remove it with upgrade_action=back first"]
+            return [
+                f"{new} contains data from a logical replication upgrade. To remove the data, run with upgrade_action=back"
+            ]
         if not noted and os.path.exists(self.state.get("kept", "")):
             return [
                 f"{self.state['kept']} contains data from before the last upgrade. Delete it with upgrade_action=cleanup first"

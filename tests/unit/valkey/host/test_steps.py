@@ -215,7 +215,7 @@ def test_fewer_databases_than_hold_keys_are_refused(settings, filled, words):
 @pytest.mark.parametrize(
     ("config", "size", "words"),
     [
-        (CONFIG.replace("dir /data/{port}\n", ""), "64mb", "config: directive dir is missing. Add it"),
+        (CONFIG.replace("dir /data/{port}\n", ""), "64mb", "config: directive dir is missing. Add the directive"),
         (CONFIG.replace("/data/{port}", "/data"), "64mb", "multiple instances use dir /data"),
         (CONFIG, "64 elephants", "valkey_instances, port 7001, maxmemory: '64 elephants' is not a valid size"),
     ],
