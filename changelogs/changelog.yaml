@@ -1332,6 +1332,8 @@ releases:
   0.3.0:
     changes:
       breaking_changes:
+        - Restores and upgrades - the ``back`` action is now ``rollback``, and
+          ``upgrade_way`` is now ``upgrade_method``.
         - Event store imports return ``conflicts`` instead of ``skipped``, and
           ``valkey_meet`` returns ``unreachable_nodes`` instead of ``unreachable``.
         - A restore cannot be rolled back after clients have been admitted. Complete

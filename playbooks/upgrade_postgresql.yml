@@ -2,10 +2,10 @@
 # SPDX-License-Identifier: Apache-2.0
 # Upgrades the cluster to a new PostgreSQL major version: `-e confirm_upgrade=<cluster_name>`. Use --check to show the plan, any blockers and the expected
 # downtime. Rerun the playbook to resume after an interruption.
-# Uses pg_upgrade in place if possible, and logical replication otherwise or with `-e upgrade_way=logical`.
+# Uses pg_upgrade in place if possible, and logical replication otherwise or with `-e upgrade_method=logical`.
 # `-e upgrade_action=copy` builds the logical copy and leaves the cutover for a later run.
 # `-e upgrade_action=rehearse` tests the upgrade on the backup host using the latest backup. This is required before an in-place upgrade.
-# `-e upgrade_action=back` rolls back, provided that clients have not written to the new version.
+# `-e upgrade_action=rollback` rolls back, provided that clients have not written to the new version.
 # `-e upgrade_action=cleanup` deletes the old data.
 - name: Validate playbook variables
   ansible.builtin.import_playbook: _common/contract.yml

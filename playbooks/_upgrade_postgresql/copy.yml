@@ -100,5 +100,5 @@
           ansible.builtin.debug:
             msg: >-
               The new PostgreSQL {{ __upgrade_new.version }} cluster has finished its initial sync and is replicating changes. To cut over, rerun the playbook
-              without upgrade_action. To discard the new cluster, use upgrade_action=back.
+              without upgrade_action. To discard the new cluster, use upgrade_action=rollback.
           when: __upgrade.is_primary and __options.upgrade_action == 'copy'

@@ -31,10 +31,10 @@
 
     - name: Check that the upgrade method supports the requested action
       ansible.builtin.assert:
-        that: (__options.upgrade_action, __options.upgrade_way) not in [('rehearse', 'logical'), ('copy', 'in_place')]
+        that: (__options.upgrade_action, __options.upgrade_method) not in [('rehearse', 'logical'), ('copy', 'in_place')]
         fail_msg: >-
-          Nothing was changed. upgrade_action={{ __options.upgrade_action }} cannot be combined with upgrade_way={{ __options.upgrade_way }}.
-          Rerun the playbook without upgrade_way.
+          Nothing was changed. upgrade_action={{ __options.upgrade_action }} cannot be combined with upgrade_method={{ __options.upgrade_method }}.
+          Rerun the playbook without upgrade_method.
         quiet: true
       run_once: true
 
@@ -54,7 +54,7 @@
 
     - name: Fail if a previous rollback is incomplete
       ansible.builtin.fail:
-        msg: Nothing was changed. A rollback was interrupted. Complete it with -e upgrade_action=back -e upgrade_accept=writes.
+        msg: Nothing was changed. A rollback was interrupted. Complete it with -e upgrade_action=rollback -e upgrade_accept=writes.
       run_once: true
       when: "'require_rollback' in __upgrade.steps"
 

@@ -14,7 +14,7 @@ argument_specs:
       restore_action:
         description: Whether to restore a backup, roll back to the previous data, or delete the retained data.
         type: str
-        choices: [restore, back, cleanup]
+        choices: [restore, rollback, cleanup]
         default: restore
       restore_type:
         description: Recovery target type.

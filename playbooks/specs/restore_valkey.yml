@@ -14,7 +14,7 @@ argument_specs:
       restore_action:
         description: Whether to restore a backup or roll back the last restore.
         type: str
-        choices: [restore, back]
+        choices: [restore, rollback]
         default: restore
       restore_label:
         description: Label of the backup to restore. Defaults to the latest valid backup. An interrupted restore resumes with its original backup.

@@ -14,11 +14,11 @@ argument_specs:
       upgrade_action:
         description: >-
           Action to perform. C(upgrade) runs the upgrade, C(copy) sets up a logical replica ahead of the upgrade, C(rehearse) tests an in-place
-          upgrade on the latest backup, C(back) rolls back to the old version, and C(cleanup) deletes the old data.
+          upgrade on the latest backup, C(rollback) rolls back to the old version, and C(cleanup) deletes the old data.
         type: str
-        choices: [upgrade, copy, rehearse, back, cleanup]
+        choices: [upgrade, copy, rehearse, rollback, cleanup]
         default: upgrade
-      upgrade_way:
+      upgrade_method:
         description: >-
           Upgrade method. C(in_place) uses pg_upgrade. C(logical) replicates the data to a new cluster and cuts over in seconds. C(auto) upgrades in
           place if possible and falls back to logical replication.
@@ -70,3 +70,4 @@ argument_specs:
 # Required inventory groups. At least one group in each list must contain a host.
 needs: [[postgresql]]
 hosts: {uses: [all], requires: [all]}
+renamed: {upgrade_way: upgrade_method}

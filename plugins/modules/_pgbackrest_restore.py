@@ -111,7 +111,7 @@ options:
   action:
     description: Operation to perform. Used by the V(plan) step.
     type: str
-    choices: [restore, back, cleanup]
+    choices: [restore, rollback, cleanup]
     default: restore
   request:
     description: The recovery target. Used by the V(plan) step.
@@ -520,7 +520,7 @@ def main() -> None:
             "promotable": {"type": "bool", "default": True},
             "hosts": {"type": "list", "elements": "dict", "default": []},
             "absent": {"type": "list", "elements": "str", "default": []},
-            "action": {"type": "str", "default": "restore", "choices": ["restore", "back", "cleanup"]},
+            "action": {"type": "str", "default": "restore", "choices": ["restore", "rollback", "cleanup"]},
             "request": {"type": "dict", "options": request},
             "delta": {"type": "bool", "default": False},
             "new_cluster": {"type": "bool", "default": False},

@@ -15,7 +15,7 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Each call runs one step of C(upgrade_postgresql.yml) with C(upgrade_way=logical). Completed steps are skipped, so an interrupted
+  - Each call runs one step of C(upgrade_postgresql.yml) with C(upgrade_method=logical). Completed steps are skipped, so an interrupted
     upgrade can be resumed. M(holdfast.persistence._postgresql_upgrade) handles the steps after the cutover.
   - The new cluster runs alongside the old server on the primary host and has standbys on the other hosts. Logical replication keeps it in
     sync. Downtime is limited to the cutover and does not depend on the data size.

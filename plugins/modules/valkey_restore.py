@@ -46,9 +46,9 @@ options:
   action:
     description:
       - V(restore) starts or resumes a restore.
-      - V(back) rolls back the last restore. It flushes the cluster and loads the pre-restore backup, if one was taken.
+      - V(rollback) rolls back the last restore. It flushes the cluster and loads the pre-restore backup, if one was taken.
     type: str
-    choices: [restore, back]
+    choices: [restore, rollback]
     default: restore
   existing:
     description:
@@ -181,7 +181,7 @@ ARGUMENTS: dict[str, Any] = {
     "backup_dir": {"type": "path", "required": True},
     "cluster": {"type": "str", "required": True},
     "label": {"type": "str", "default": ""},
-    "action": {"type": "str", "choices": ["restore", "back"], "default": "restore"},
+    "action": {"type": "str", "choices": ["restore", "rollback"], "default": "restore"},
     "existing": {"type": "str", "choices": list(restore.EXISTING), "default": restore.REFUSE},
     "compare": {"type": "int", "default": 1000},
     "parallel": {"type": "int", "default": 2},
@@ -233,7 +233,7 @@ def run(module: AnsibleModule) -> dict[str, Any]:
     options, label = connection.options_from(module.params), module.params["label"]
     with contextlib.closing(Restoring(desired_from(module.params, label), options)) as restoring:
         if module.check_mode:
-            if module.params["action"] == "back":
+            if module.params["action"] == "rollback":
                 state = restoring.begun()
                 return {"changed": True, **reported(state, state.keys)}
             state, manifest, _view = restoring.plan()
@@ -242,7 +242,7 @@ def run(module: AnsibleModule) -> dict[str, Any]:
             contexts.lock(backup.ENGINE, LOCK_SECONDS, "valkey_restore"),
             contexts.lock(STORE, LOCK_SECONDS, "valkey_restore", shared=True),
         ):
-            if module.params["action"] == "back":
+            if module.params["action"] == "rollback":
                 state = restoring.back()
                 if state.reached == restore.DONE:
                     return {"changed": True, **reported(state, 0)}

@@ -101,7 +101,7 @@ def test_bad_requests_failed_sql_and_refresh(lab: Lab) -> None:
     clone.play("clone", **plain, **target)
     assert_clone(clone, password, [1])
     clone.play("clone", expect="failure", **failing)
-    clone.play("restore_postgresql", confirm_restore="staging", restore_action="back", pgbackrest_repositories=[])
+    clone.play("restore_postgresql", confirm_restore="staging", restore_action="rollback", pgbackrest_repositories=[])
     assert_clone(clone, password, [1])
 
     clone.play("clone", **options)

@@ -142,7 +142,7 @@ def test_rollback_after_a_failed_probe(lab: Lab) -> None:
     variables, timeline = create_target(lab), lab.wait_for_replicas()
     assert "select false" in restore(lab, expect="failure", restore_probes=FAILING_PROBE, **variables).failures
     assert lab.backup.check_output(f"find {REPOSITORY}/archive -name '{timeline + 1:08X}*'") == ""
-    restore(lab, restore_action="back")
+    restore(lab, restore_action="rollback")
     assert_rows(lab, "before", "after")
     backups.pgbackrest(lab, "check")
     assert_recoverable(lab)
@@ -161,7 +161,7 @@ def test_restore_to_an_lsn_on_a_mount_point_with_a_tablespace(lab: Lab) -> None:
     variables = create_target(lab, "lsn")
     lab.play("restore_drill", restore_drill_engines=["postgresql"])
     restore(lab, expect="failure", restore_probes=FAILING_PROBE, **variables)
-    restore(lab, restore_action="back")
+    restore(lab, restore_action="rollback")
     assert_rows(lab, "before", "after")
     restore(lab, **variables)
     assert_rows(lab, "before")
@@ -345,7 +345,7 @@ class LabCluster:
         return kill(self.lab, random, 35, self._target(target))
 
     def back(self) -> Literal["rolled back", "not started", "too late"]:
-        done = restore(self.lab, expect="any", restore_action="back")
+        done = restore(self.lab, expect="any", restore_action="rollback")
         if "No restore is in progress" in done.failures:
             return "not started"
         assert done.returncode == 0 or "is already accepting connections" in done.failures, done.failures

@@ -61,6 +61,6 @@ def test_restore_and_rollback(lab: Lab, backup: dict[str, Any]) -> None:
         assert key_count(lab) == backup["keys"]
         assert client.get("after") is None
         assert valkey_load.missing(7001, KEYS, 5, lab.valkey_login) == []
-        lab.play("restore_valkey", confirm_restore=lab.cluster, restore_action="back")
+        lab.play("restore_valkey", confirm_restore=lab.cluster, restore_action="rollback")
         assert client.get("after") == "the backup"
         assert valkey_load.missing(7001, KEYS, 5, lab.valkey_login) == []

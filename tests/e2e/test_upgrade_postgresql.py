@@ -60,8 +60,8 @@ def upgrade_with_interruptions(lab: Lab, kills: int) -> None:
 def test_invalid_requests_are_rejected(lab: Lab) -> None:
     workload.refused(lab, "(the current value is 'other')", PLAYBOOK, confirm_upgrade="other")
     workload.refused(lab, "Run it without --limit", PLAYBOOK, "--limit=node1")
-    workload.refused(lab, "cannot be combined", PLAYBOOK, upgrade_action="rehearse", upgrade_way="logical")
-    workload.refused(lab, "cannot be combined", PLAYBOOK, upgrade_action="copy", upgrade_way="in_place")
+    workload.refused(lab, "cannot be combined", PLAYBOOK, upgrade_action="rehearse", upgrade_method="logical")
+    workload.refused(lab, "cannot be combined", PLAYBOOK, upgrade_action="copy", upgrade_method="in_place")
     workload.refused(
         lab, "but cluster_postgresql_version is 17", PLAYBOOK, upgrade_version=18, cluster_postgresql_version=17
     )
@@ -121,7 +121,7 @@ def test_logical_upgrade_rejects_tables_that_it_cannot_replicate(lab: Lab) -> No
         connection.execute("CREATE TABLE without_key (value json)")
         connection.execute("CREATE UNLOGGED TABLE not_logged AS SELECT 1 AS id")
     # The playbook may install the new version's packages before it fails, so it can report changes.
-    output = upgrade(lab, expect="failure", upgrade_way="logical").stdout
+    output = upgrade(lab, expect="failure", upgrade_method="logical").stdout
     assert "public.without_key in orderdb has no primary key" in output
     assert "accept: unlogged" in output
 
@@ -152,8 +152,8 @@ def test_logical_upgrade_resumes_switches_over_and_rolls_back(lab: Lab) -> None:
     workload.unchanged(lab)
     workload.check(lab, "critical")
 
-    workload.refused(lab, "-e upgrade_accept=writes", PLAYBOOK, confirm_upgrade=lab.cluster, upgrade_action="back")
-    back: dict[str, Any] = {"confirm_upgrade": lab.cluster, "upgrade_action": "back", "upgrade_accept": "writes"}
+    workload.refused(lab, "-e upgrade_accept=writes", PLAYBOOK, confirm_upgrade=lab.cluster, upgrade_action="rollback")
+    back: dict[str, Any] = {"confirm_upgrade": lab.cluster, "upgrade_action": "rollback", "upgrade_accept": "writes"}
     lab.interrupt(0, PLAYBOOK, after="Record the new version on every host", **back)
     workload.refused(lab, "A rollback was interrupted", PLAYBOOK, confirm_upgrade=lab.cluster, upgrade_action="cleanup")
     lab.play(PLAYBOOK, **back)
@@ -161,7 +161,7 @@ def test_logical_upgrade_resumes_switches_over_and_rolls_back(lab: Lab) -> None:
     workload.check(lab, "critical")
 
     with workload.applications(lab):
-        upgrade(lab, upgrade_way="logical")
+        upgrade(lab, upgrade_method="logical")
     assert server_version(lab) == new
     lab.play("restore_drill", restore_drill_engines="postgresql")
     upgrade(lab, upgrade_action="cleanup")

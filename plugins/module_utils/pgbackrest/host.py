@@ -291,7 +291,7 @@ class Trial:
                 if time.monotonic() > deadline:
                     raise Refusal(
                         f"Recovery did not finish within restore_timeout ({self._settings.timeout} s)",
-                        "Rerun the playbook with a longer timeout, or roll back with restore_action=back",
+                        "Rerun the playbook with a longer timeout, or revert with restore_action=rollback",
                     )
                 note.publish(max(0, recovery.replayed(self._read_log(8192)) - start))
                 time.sleep(2 * POLL_SECONDS)
@@ -299,7 +299,7 @@ class Trial:
         if state.request["type"] == "latest" and (reached := recovery.replayed(self._read_log())) < end:
             raise steps.IncompleteRecovery(
                 f"Recovery ended at LSN {repository.format_lsn(reached)}, but the archive contains WAL up to {repository.format_lsn(end)}",
-                f"See {self._log}. Repair the repository and rerun the playbook, or roll back with restore_action=back",
+                f"See {self._log}. Repair the repository and rerun the playbook, or revert with restore_action=rollback",
             )
 
     def _read_log(self, last: int = 0) -> str:
@@ -321,7 +321,7 @@ class Trial:
         if failures:
             raise Refusal(
                 f"The restored data failed the checks in restore_probes: {'; '.join(failures)}",
-                "Retry with a different recovery target, or roll back with restore_action=back",
+                "Retry with a different recovery target, or revert with restore_action=rollback",
             )
 
     def _change_identifier(self, options: Clone) -> None:
@@ -385,7 +385,7 @@ def _detach(server: Server, options: Clone) -> None:
         except Refusal as error:
             raise Refusal(
                 f"clone_sql[{index}] failed, so connections to the clone remain blocked: {error}",
-                "Fix the SQL and rerun clone.yml, or roll back with restore_postgresql.yml -e restore_action=back",
+                "Fix the SQL and rerun clone.yml, or roll back with restore_postgresql.yml -e restore_action=rollback",
             ) from error
     for database in dict.fromkeys(script["database"] for script in options.sql):
         with Note(f"Analyzing {database}"):

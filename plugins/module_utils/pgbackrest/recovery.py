@@ -382,7 +382,7 @@ def replayed(log: str) -> int:
 
 def explain_failure(log: str, path: str) -> tuple[str, str]:
     """Return the problem and the remedy for a server that exited during recovery, from the end of its log."""
-    remedy = "Retry with a different recovery target, or roll back with restore_action=back"
+    remedy = "Retry with a different recovery target, or revert with restore_action=rollback"
     if "before configured recovery target was reached" in log:
         remedy = f"If the target precedes the backup, choose an older backup with restore_label. {remedy}"
     errors = [line for line in log.splitlines() if re.search("(FATAL|PANIC|ERROR):", line) and "accepting" not in line]

@@ -120,12 +120,12 @@ def unfinished(hosts: Sequence[Host]) -> State | None:
 def decide(
     action: str, hosts: Sequence[Host], request: Mapping[str, Any], *, delta: bool = False, new_id: str = ""
 ) -> Decision:
-    """Return the remaining steps of the `restore`, `back` or `cleanup` action on the reachable hosts. Raises Refusal."""
+    """Return the remaining steps of the `restore`, `rollback` or `cleanup` action on the reachable hosts. Raises Refusal."""
     state = unfinished(hosts)
     if action == "restore":
         _reject_stranded(state, hosts)
         return _restore(state, hosts, request, delta, new_id)
-    if action == "back":
+    if action == "rollback":
         return _back(state, hosts)
     require_finished(hosts)
     return Decision(State(), {"cleanup": _names(hosts)})
@@ -138,9 +138,9 @@ def require_finished(hosts: Sequence[Host]) -> None:
     if state and state.phase != SERVING:
         raise Refusal(
             f"Restore {state.id} to {describe(state.request)} is incomplete (phase: {state.phase})",
-            "Rerun clone.yml with the same target and clone_sql, or run restore_postgresql.yml with restore_action=back"
+            "Rerun clone.yml with the same target and clone_sql, or run restore_postgresql.yml with restore_action=rollback"
             if "source" in state.request
-            else "Rerun restore_postgresql.yml with the same target, or with restore_action=back",
+            else "Rerun restore_postgresql.yml with the same target, or with restore_action=rollback",
         )
 
 
@@ -153,7 +153,7 @@ def _reject_stranded(state: State | None, hosts: Sequence[Host]) -> None:
     if state is None and (host := _stranded(hosts)):
         raise Refusal(
             f"{host.name} missed the rollback of restore {host.state.id} and still has the restored data",
-            "Run restore_postgresql.yml with restore_action=back",
+            "Run restore_postgresql.yml with restore_action=rollback",
         )
 
 
@@ -191,7 +191,7 @@ def _restore(
     names = _names(hosts)
     if state and state.phase in (ROLLING_BACK, ROLLED_BACK):
         raise Refusal(
-            f"The rollback of restore {state.id} is incomplete", "Rerun the playbook with restore_action=back"
+            f"The rollback of restore {state.id} is incomplete", "Rerun the playbook with restore_action=rollback"
         )
     if state and _opened(state, hosts):
         if resumed := _resume_opened(state, hosts, request):
@@ -200,7 +200,7 @@ def _restore(
     if state and state.host not in names:
         raise Refusal(
             f"Restore {state.id} was started on {state.host}, which is down",
-            "Start that host, or roll back with restore_action=back and restore again",
+            "Start that host, or revert with restore_action=rollback and restore again",
         )
     # Until data is touched the cluster may still run and fail over, so an earlier plan is not reused.
     if state is None or state.phase == PLANNED:

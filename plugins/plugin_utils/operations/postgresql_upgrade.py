@@ -55,7 +55,7 @@ class Upgrade(Run):
     @property
     def recorded(self) -> Result:
         """The record that names the old and the new version, if this run continues or undoes an upgrade."""
-        finished = map(self.record, self.members) if self.action in ("back", "cleanup") else ()
+        finished = map(self.record, self.members) if self.action in ("rollback", "cleanup") else ()
         return next(filter(None, [*map(self.record, self.interrupted()), *self.copies, *finished]), {})
 
     def version(self, which: str) -> Any:
@@ -86,7 +86,7 @@ class Upgrade(Run):
     @property
     def requested(self) -> str:
         """The method that the options or an existing copy require, or `auto`."""
-        way = str(self.options["upgrade_way"])
+        way = str(self.options["upgrade_method"])
         return "logical" if self.action == "copy" or (self.copies and way == "auto") else way
 
     def reported(self, name: str, key: str = "problems") -> list[str]:
@@ -156,7 +156,7 @@ def decide(run: Run, host: str) -> dict[str, Any]:
         "primary": primary,
         "is_primary": host == primary,
         "new": run.first("new", "version"),
-        "final_version": upgrade.version("old" if upgrade.action == "back" else "new"),
+        "final_version": upgrade.version("old" if upgrade.action == "rollback" else "new"),
         "problems": upgrade.problems,
         "announcement": _announcement(upgrade),
         "needs_replica": upgrade.needs_replica,
@@ -175,13 +175,13 @@ def _validation(upgrade: Upgrade, host: str) -> list[str]:
     fresh = upgrade.begins and not upgrade.interrupted()
     return steps(
         # The old data is the only data now, and a cleanup would delete it.
-        require_rollback=upgrade.action != "back"
+        require_rollback=upgrade.action != "rollback"
         and any("rolling_back" in upgrade.record(one) for one in upgrade.members),
         begin=upgrade.begins,
         nothing=upgrade.action in ("upgrade", "copy") and not upgrade.begins,
         install=fresh or (rehearsing and host in backups),
         read_rehearsal=fresh and upgrade.cuts_over and host in backups[:1],
-        find_primary=upgrade.begins or upgrade.action == "back",
+        find_primary=upgrade.begins or upgrade.action == "rollback",
         validate=fresh,
         plan=fresh and member and upgrade.requested != "logical",
         plan_copy=fresh and member and upgrade.method == "logical" and upgrade.requested != "in_place",
@@ -233,10 +233,10 @@ def _rollback(upgrade: Upgrade, host: str, leader: str) -> list[str]:
         return []
     restarts, copied = _needs_restart(upgrade, "now"), upgrade.is_copied("now")
     # After a failed cutover, an unmodified copy is kept for the next attempt.
-    ends = restarts or not copied or upgrade.action == "back"
+    ends = restarts or not copied or upgrade.action == "rollback"
     return steps(
-        reject_rollback=upgrade.action == "back" and not upgrade.is_copied() and upgrade.stages() <= {"", "done"},
-        roll_back=upgrade.action == "back" and not upgrade.check_mode,
+        reject_rollback=upgrade.action == "rollback" and not upgrade.is_copied() and upgrade.stages() <= {"", "done"},
+        roll_back=upgrade.action == "rollback" and not upgrade.check_mode,
         resume_patroni=not restarts,
         restart_old=restarts,
         # A completed upgrade has deleted the old configuration.
@@ -252,7 +252,10 @@ def _has_writes(upgrade: Upgrade, name: str) -> bool:
 
 def _discards_writes(upgrade: Upgrade) -> bool:
     return (
-        upgrade.action == "back" and upgrade.is_copied() and _has_writes(upgrade, "before") and not upgrade.check_mode
+        upgrade.action == "rollback"
+        and upgrade.is_copied()
+        and _has_writes(upgrade, "before")
+        and not upgrade.check_mode
     )
 
 
@@ -275,7 +278,7 @@ def _rollback_problem(upgrade: Upgrade, leader: str) -> str:
 
 def _completion(upgrade: Upgrade, host: str) -> list[str]:
     upgraded = upgrade.cuts_over and not upgrade.check_mode
-    copy_removed = upgrade.action == "back" and upgrade.is_copied() and not upgrade.check_mode
+    copy_removed = upgrade.action == "rollback" and upgrade.is_copied() and not upgrade.check_mode
     return steps(
         cleanup=upgrade.action == "cleanup" and upgrade.record(host),
         finish=upgraded,
@@ -297,7 +300,7 @@ def _announcement(upgrade: Upgrade) -> str:
         return sentences(
             f"The primary {upgrade.primary} will be upgraded in place {versions}, and the replicas will be rebuilt using their local data.",
             f"Queries will be paused for about {round(plan['seconds'])} s while {len(plan['moved'])} indexes are rebuilt. With"
-            " -e upgrade_way=logical, the data is copied online and the pause is only about 5 s."
+            " -e upgrade_method=logical, the data is copied online and the pause is only about 5 s."
             if plan
             else NOT_INSTALLED,
             *(f"Without --check, this run would fail because {problem}." for problem in upgrade.unrehearsed),

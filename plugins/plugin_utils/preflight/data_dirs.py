@@ -56,7 +56,7 @@ def _other_version(host: Host, probe: Probe, item: PostgresqlDir, wanted: str, v
     runs = probe.patroni_data_dir == wanted and probe.postgresql_version == version
     if runs and int(item.version) > int(version):
         found = "created by an unfinished upgrade"
-        remedy = "Complete the upgrade with upgrade_postgresql.yml, or roll it back with -e upgrade_action=back."
+        remedy = "Complete the upgrade with upgrade_postgresql.yml, or revert it with -e upgrade_action=rollback."
     elif runs:
         found = f"retained after the upgrade to PostgreSQL {version}"
         remedy = "Once you no longer need to roll back, run upgrade_postgresql.yml with -e upgrade_action=cleanup."

@@ -9,7 +9,7 @@
     # A restore, or the rollback of a major upgrade, can bring back a cluster that a newer one had replaced in the stanza.
     new_cluster: >-
       {{ cluster_plan.name in [__options.confirm_new_cluster | default(''), __options.confirm_restore | default('')]
-         or __options.upgrade_action | default('') == 'back' }}
+         or __options.upgrade_action | default('') == 'rollback' }}
     port: "{{ cluster_plan.ports.postgresql }}"
     primary_only: "{{ 'postgresql' in group_names }}"
   # pgBackRest locks the stanza on every host that it contacts.

@@ -128,7 +128,7 @@ def test_libraries_in_use_stay_loaded_and_start_during_a_restore(servers: tuple[
 def test_upgrade_rejects_timescaledb_and_keeps_the_others(servers: tuple[Server, Server]) -> None:
     old, new = servers
     assert "needs the same TimescaleDB version" in planning.make(old, new, (), 2).problems[0]
-    assert sum("Use upgrade_way=in_place" in one for one in copying.make(old, new, (), 2).problems) == 2
+    assert sum("Use upgrade_method=in_place" in one for one in copying.make(old, new, (), 2).problems) == 2
     old.ask("DROP TABLE readings; DROP EXTENSION timescaledb", "orderdb")
     # PostgreSQL 17.12 adds a column option that 18.6 rejects, with or without extensions. Never do this to real data.
     for database in ("postgres", "orderdb"):

@@ -265,14 +265,14 @@ def test_keys_that_are_there_are_kept_aside_and_come_back(
         assert done["before"] > backup[1]
         check_restored(servers, backup[2])
         assert client.get("old:7") == "7"
-        assert run_module("valkey_restore", {**desired, "action": "back"})["remaining"] == 0
+        assert run_module("valkey_restore", {**desired, "action": "rollback"})["remaining"] == 0
         assert sum(int(size) for size in servers.all("DBSIZE").values()) == 101
         done = run_module("valkey_restore", {**desired, "existing": "flush"})
         check_restored(servers, backup[2])
         assert client.get("old:7") is None
-        run_module("valkey_restore", {**desired, "action": "back"})
+        run_module("valkey_restore", {**desired, "action": "rollback"})
         assert client.get("old:7") == "7"
-        assert "has already been rolled back" in fail_module("valkey_restore", {**desired, "action": "back"})
+        assert "has already been rolled back" in fail_module("valkey_restore", {**desired, "action": "rollback"})
         client.close()
 
 
@@ -405,7 +405,7 @@ def test_a_restore_that_lost_the_cluster_says_what_it_keeps(
         assert (
             kept
             and f"{', '.join(kept)} will keep running for up to 6 h so that the restore can resume. "
-            "To stop them, roll back with action=back"
+            "To stop them, revert with action=rollback"
             in str(failed.value)
         )
         for path in kept:
@@ -421,9 +421,9 @@ def test_an_unfinished_restore_goes_back_to_nothing(backup: tuple[Path, str, dic
         form(servers)
         desired = restoring(servers, tmp_path, label=backup[1], time_budget=0.01)
         run_module("valkey_restore", desired)
-        run_module("valkey_restore", {**desired, "action": "back"})
+        run_module("valkey_restore", {**desired, "action": "rollback"})
         assert set(servers.all("DBSIZE").values()) == {"0"}
-        assert "No previous restore was found" in fail_module("valkey_restore", {**desired, "action": "back"})
+        assert "No previous restore was found" in fail_module("valkey_restore", {**desired, "action": "rollback"})
 
 
 def test_a_server_that_died_meanwhile_begins_again(backup: tuple[Path, str, dict[str, int]], tmp_path: Path) -> None:

@@ -114,7 +114,7 @@ def test_the_playbook_refuses_restores_and_goes_back(tmp_path: Path) -> None:
         assert f"Restored {made['label']}" in text
         assert client.get("after") is None
         assert valkey_load.missing(servers.ports[0], KEYS, 5, servers.login) == []
-        status, text = play("confirm_restore=test", "restore_action=back")
+        status, text = play("confirm_restore=test", "restore_action=rollback")
         assert status == 0, text
         assert client.get("after") == "the backup"
         assert valkey_load.missing(servers.ports[0], KEYS, 5, servers.login) == []

@@ -12,7 +12,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 GROUPS = {"postgresql": ["db1", "db2", "db3"], "balancer": ["db1"], "backup": ["backup1"]}
-OPTIONS = {"upgrade_action": "upgrade", "upgrade_way": "auto", "upgrade_accept": [], "upgrade_alone": False}
+OPTIONS = {"upgrade_action": "upgrade", "upgrade_method": "auto", "upgrade_accept": [], "upgrade_alone": False}
 UNDER_WAY = ["stopping", "stopped", "ready", "started", "running", "open"]
 CHANGING = {
     "copy",
@@ -63,7 +63,7 @@ def test_method_and_problems(
     way: str, in_place: list[str], logical: list[str], step: str | None, problems: list[str]
 ) -> None:
     found = decision(
-        options={"upgrade_way": way}, db2={"plan": {"problems": in_place}, "copy_plan": {"problems": logical}}
+        options={"upgrade_method": way}, db2={"plan": {"problems": in_place}, "copy_plan": {"problems": logical}}
     )
     assert found["problems"] == problems
     assert step is None or {"in_place", "switch"} & set(found["steps"]) == {step}
@@ -73,7 +73,7 @@ def test_only_a_real_upgrade_in_place_needs_a_rehearsal() -> None:
     unrehearsed = {"backup1": {"rehearsed": {"problem": "no rehearsal has run"}}}
     assert "upgrade_action=rehearse" in decision(**unrehearsed)["problems"][0]
     assert decision(options={"upgrade_accept": ["rehearsal"]}, **unrehearsed)["problems"] == []
-    assert decision(options={"upgrade_way": "logical"}, **unrehearsed)["problems"] == []
+    assert decision(options={"upgrade_method": "logical"}, **unrehearsed)["problems"] == []
     checked = decision(check=True, **unrehearsed)
     assert (checked["problems"], "no rehearsal has run" in checked["announcement"]) == ([], True)
 
@@ -114,7 +114,7 @@ def test_clients_do_not_write_without_a_replica_unless_allowed() -> None:
     ],
 )
 def test_rollback_discards_writes_only_on_request(now: dict[str, Any], accept: list[str], problem: str) -> None:
-    options = {"upgrade_action": "back", "upgrade_accept": accept}
+    options = {"upgrade_action": "rollback", "upgrade_accept": accept}
     found = decision(
         everywhere={"before": now, "now": now}, options=options, db3={"now": {**now, "can_lead_back": True}}
     )
@@ -128,20 +128,20 @@ def test_rollback_discards_writes_only_on_request(now: dict[str, Any], accept: l
 )
 def test_rollback_after_writes_keeps_its_record_to_the_end(stage: str, expected: set[str]) -> None:
     state = record(stage, way="logical")
-    found = decision(everywhere={"before": state, "now": state}, options={"upgrade_action": "back"})
+    found = decision(everywhere={"before": state, "now": state}, options={"upgrade_action": "rollback"})
     assert {"forget", "renew_pools", "finish_rollback"} & set(found["steps"]) == expected
 
 
-@pytest.mark.parametrize("action", ["upgrade", "copy", "cleanup", "back"])
+@pytest.mark.parametrize("action", ["upgrade", "copy", "cleanup", "rollback"])
 def test_interrupted_rollback_allows_no_other_action(action: str) -> None:
     found = decision(
         options={"upgrade_action": action}, db2={"before": record("done", way="logical", rolling_back=True)}
     )
-    assert ("require_rollback" in found["steps"]) == (action != "back")
+    assert ("require_rollback" in found["steps"]) == (action != "rollback")
 
 
 @given(
-    st.sampled_from(["upgrade", "copy", "rehearse", "back", "cleanup"]),
+    st.sampled_from(["upgrade", "copy", "rehearse", "rollback", "cleanup"]),
     st.sampled_from(["auto", "in_place", "logical"]),
     st.sampled_from(
         [
@@ -155,6 +155,6 @@ def test_interrupted_rollback_allows_no_other_action(action: str) -> None:
 def test_check_mode_changes_nothing_and_methods_exclude_each_other(
     action: str, way: str, before: Any, host: str
 ) -> None:
-    given_input = {"everywhere": {"before": before}, "options": {"upgrade_action": action, "upgrade_way": way}}
+    given_input = {"everywhere": {"before": before}, "options": {"upgrade_action": action, "upgrade_method": way}}
     assert CHANGING.isdisjoint(decision(host, check=True, **given_input)["steps"])
     assert len({"in_place", "switch", "roll_back", "cleanup"} & set(decision(host, **given_input)["steps"])) <= 1

@@ -267,7 +267,7 @@ class Simulator:
 
     def back(self):
         try:
-            while self.killed(self.random.randrange(30), "back"):
+            while self.killed(self.random.randrange(30), "rollback"):
                 if not steps.unfinished([one.report() for one in self.machines]):
                     break
         except Refusal as error:

@@ -61,7 +61,7 @@ def test_restore_host_that_missed_the_rollback_is_rolled_back_alone():
     hosts = [cluster(steps.VERIFIED, dcs_reset=True)[0], Host("b", done, 7, 2, primary=True, running=True)]
     with pytest.raises(Refusal, match="a missed the rollback"):
         steps.require_finished(hosts)
-    decision = steps.decide("back", hosts, LATEST)
+    decision = steps.decide("rollback", hosts, LATEST)
     assert (decision.state.dcs_reset, decision.steps_of("b")) == (False, [])
 
 
@@ -77,20 +77,20 @@ def test_failed_backup_after_a_restore_blocks_no_other_playbook():
 
 
 def test_rollback_without_the_restore_host_resets_the_dcs():
-    decision = steps.decide("back", cluster(steps.RESTORED)[1:], LATEST)
+    decision = steps.decide("rollback", cluster(steps.RESTORED)[1:], LATEST)
     assert decision.state.dcs_reset
     assert decision.steps_of("b") == ["stop_replica", "roll_back", "start_primary", "finish"]
 
 
 def test_rollback_starts_nothing_on_empty_hosts():
     hosts = [replace(host, system_identifier=0) for host in cluster(steps.RESTORED)]
-    assert not {"start_primary", "start_replica"} & set(steps.decide("back", hosts, LATEST).steps)
+    assert not {"start_primary", "start_replica"} & set(steps.decide("rollback", hosts, LATEST).steps)
 
 
 @pytest.mark.parametrize(
     ("action", "hosts", "message"),
     [
-        ("back", cluster(steps.RESTORED, delta=True), "delta restore"),
+        ("rollback", cluster(steps.RESTORED, delta=True), "delta restore"),
         ("restore", cluster(steps.RESTORED, delta=True), "restore_delta=True"),
         ("restore", cluster(steps.ROLLING_BACK), "rollback of restore one is incomplete"),
         ("restore", cluster(steps.RESTORED)[1:], "which is down"),

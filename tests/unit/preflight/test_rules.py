@@ -421,7 +421,7 @@ class TestMachines:
         assert problem.found == "bookworm on node3; trixie on node1, node2"
         assert "upgrade_release.yml" in problem.remedy
 
-    @pytest.mark.parametrize(("other", "action"), [("15", "cleanup"), ("18", "back")])
+    @pytest.mark.parametrize(("other", "action"), [("15", "cleanup"), ("18", "rollback")])
     def test_data_that_an_upgrade_has_kept_or_begun(self, sample, other, action):
         own, path = "/var/lib/postgresql/17/orders", f"/var/lib/postgresql/{other}/orders"
         dirs = tuple(

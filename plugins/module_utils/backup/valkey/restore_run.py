@@ -202,7 +202,7 @@ def leaving(folder: str) -> Iterator[None]:
         hours = restore_source.KEEP_SECONDS // 3600
         remedy = (
             f"The temporary servers in {', '.join(left)} will keep running for up to {hours} h so that the restore can resume. "
-            "To stop them, roll back with action=back"
+            "To stop them, revert with action=rollback"
         )
         raise Refusal(str(error).rstrip("."), remedy) from error
 
@@ -231,7 +231,7 @@ class Restoring:
         if last and last.reached != restore.DONE and not going_on:
             raise Refusal(
                 f"A restore of {last.label} is unfinished ({self.record.path})",
-                f"Resume that restore (label={last.label}) or roll it back (action=back) before starting another",
+                f"Resume that restore (label={last.label}) or roll it back (action=rollback) before starting another",
             )
         found = find(self.desired.backup_dir, label, deep=not going_on)
         if found.manifest is None:

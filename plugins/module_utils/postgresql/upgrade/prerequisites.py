@@ -167,7 +167,7 @@ def rehearsed(errors: str, version: int) -> Iterator[tuple[str, str]]:
         yield (
             "",
             f"the installed PostgreSQL {version} minor release is too old to read the running server's tables "
-            f"({unknown[0]}). Install a newer minor release of {version} and rerun the playbook, or use upgrade_way: logical",
+            f"({unknown[0]}). Install a newer minor release of {version} and rerun the playbook, or use upgrade_method: logical",
         )
     elif srids := [text for text in found if text.startswith("Cannot find SRID")]:
         # findings/postgis_custom_srid_fails_pg_upgrade.sh

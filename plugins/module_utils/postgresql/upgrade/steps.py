@@ -92,7 +92,7 @@ def refuse_another(state: Mapping[str, Any], old: str, new: str) -> None:
     if is_under_way(state) and (state["old"], state["new"]) != (old, new):
         raise Refusal(
             f"An upgrade from PostgreSQL {state['old']} to {state['new']} is incomplete (last step: {state['reached']})",
-            "Complete the upgrade, or roll back with upgrade_action=back",
+            "Complete the upgrade, or revert with upgrade_action=rollback",
         )
 
 
@@ -113,5 +113,5 @@ def refuse_cleanup(state: Mapping[str, Any]) -> None:
     if is_noted(state):
         raise Refusal(
             f"The upgrade to PostgreSQL {state['new']} is incomplete (last step: {state['reached']})",
-            "Rerun the playbook to complete the upgrade, or roll back with upgrade_action=back",
+            "Rerun the playbook to complete the upgrade, or revert with upgrade_action=rollback",
         )

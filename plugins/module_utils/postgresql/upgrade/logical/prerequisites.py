@@ -87,7 +87,7 @@ def of_extensions(database: str, installed: Collection[str]) -> Iterator[tuple[s
     reasons = {"timescaledb": "new chunks are not replicated", "pg_cron": "scheduled jobs could run on both servers"}
     for name, reason in reasons.items():
         if name in installed:
-            yield "", f"{database} uses the extension {name}, whose {reason}. Use upgrade_way=in_place"
+            yield "", f"{database} uses the extension {name}, whose {reason}. Use upgrade_method=in_place"
 
 
 def _of_table(database: str, table: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
