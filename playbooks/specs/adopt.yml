@@ -5,7 +5,8 @@ argument_specs:
     short_description: Migrate a standalone PostgreSQL server to a cluster
     description:
       - The cluster replicates from the server in the standalone group and is promoted once that server has stopped. The original data is never modified.
-      - Use --check to list any blockers. Rerun the playbook to resume after an interruption.
+      - Use --check to list any blockers.
+      - Rerun the playbook to resume after an interruption.
     options:
       confirm_adopt:
         description: Set to the cluster name to confirm the operation.

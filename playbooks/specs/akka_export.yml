@@ -34,7 +34,7 @@ argument_specs:
         elements: str
         default: []
       akka_export_parallel:
-        description: Number of parallel readers. If set to 0, two readers are used, or one when exporting an active database from the primary.
+        description: Number of parallel readers. A value of 0 selects one reader when exporting a busy database from the primary, and two otherwise.
         type: int
         default: 0
       akka_export_rate:

@@ -4,7 +4,8 @@ argument_specs:
   main:
     short_description: Build or refresh a cluster from another cluster's backups
     description:
-      - Accepts the same confirmation and recovery target variables as restore_postgresql.yml. Rerun the playbook to resume after an interruption.
+      - Accepts the same confirmation and recovery target variables as restore_postgresql.yml.
+      - Rerun the playbook to resume after an interruption.
     options:
       clone_source:
         description: Source cluster and repository to restore from. The repository is never modified.

@@ -4,7 +4,8 @@ argument_specs:
   main:
     short_description: Rebuild the entire cluster from backups on new hosts
     description:
-      - Accepts recovery_kit and the same confirmation and recovery target variables as restore_postgresql.yml. Rerun the playbook to resume after an
+      - Accepts recovery_kit and the same confirmation and recovery target variables as restore_postgresql.yml.
+      - Rerun the playbook to resume after an
         interruption.
     options:
       recovery_valkey: {description: "Whether to restore Valkey from its latest backup. If false, Valkey starts empty.", type: bool, default: true}

@@ -5,7 +5,8 @@ argument_specs:
     short_description: Reboot the hosts one at a time
     description:
       - Reboots only the hosts that require it. Primaries, etcd leadership and the virtual IP are moved off each host first.
-      - Stops if a host does not come back online. Rerun the playbook to resume.
+      - Stops if a host does not come back online.
+      - Rerun the playbook to resume.
     options:
       reboot_force:
         description: Whether to reboot all hosts, even if no reboot is required.

@@ -5,7 +5,8 @@ argument_specs:
     short_description: Recover a lost secrets directory
     description:
       - Rebuilds the secrets directory from a running cluster without interrupting services. The CA key cannot be recovered, so a new CA is added.
-      - Existing files are kept. Rerun the playbook to resume after an interruption.
+      - Existing files are kept.
+      - Rerun the playbook to resume after an interruption.
     options:
       confirm_recover_secrets:
         description: Set to the cluster name to confirm the operation.

@@ -5,7 +5,8 @@ argument_specs:
     short_description: Change the IP addresses of the cluster hosts
     description:
       - Reconfigures the cluster after cluster_address has changed for one or more hosts.
-      - The hosts must already have their new addresses. Rerun the playbook to resume after an interruption.
+      - The hosts must already have their new addresses.
+      - Rerun the playbook to resume after an interruption.
     options: {}
 # Imported playbooks, whose variables are also accepted.
 includes: [site]

@@ -4,7 +4,8 @@ argument_specs:
   main:
     short_description: Restore the Valkey cluster from a backup
     description:
-      - The cluster does not need to have the same number of shards as the backup. Rerun the playbook to resume after an interruption.
+      - The cluster does not need to have the same number of shards as the backup.
+      - Rerun the playbook to resume after an interruption.
       - Use --check for a dry run.
     options:
       confirm_restore:

@@ -4,7 +4,8 @@ argument_specs:
   main:
     short_description: Rotate the generated passwords
     description:
-      - Replaces the passwords without dropping connections. Rerun the playbook to resume after an interruption. To rotate only the PostgreSQL or Valkey
+      - Replaces the passwords without dropping connections.
+      - Rerun the playbook to resume after an interruption. To rotate only the PostgreSQL or Valkey
         passwords, use --tags postgresql or --tags valkey.
     options:
       rotate_passwords_users:

@@ -5,7 +5,8 @@ argument_specs:
     short_description: Perform a rolling update
     description:
       - Upgrades packages and applies pending restarts, one component and one member at a time, starting with the replicas.
-      - Stops at the first unhealthy member. Rerun the playbook to resume. To update a single component, select it with --tags (etcd, patroni,
+      - Stops at the first unhealthy member.
+      - Rerun the playbook to resume. To update a single component, select it with --tags (etcd, patroni,
         pgbackrest, balancer or valkey).
     options:
       update_packages:

@@ -5,7 +5,8 @@ argument_specs:
     short_description: Upgrade the cluster to a new PostgreSQL major version
     description:
       - PgBouncer clients are paused during the upgrade and receive no errors. The old data is retained until you delete it.
-      - Use --check to show the plan, any blockers and the expected downtime. Rerun the playbook to resume after an interruption.
+      - Use --check to show the plan, any blockers and the expected downtime.
+      - Rerun the playbook to resume after an interruption.
     options:
       confirm_upgrade:
         description: Set to the cluster name to confirm the operation.

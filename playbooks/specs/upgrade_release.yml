@@ -5,7 +5,8 @@ argument_specs:
     short_description: Upgrade all hosts to the next Debian release
     description:
       - Hosts are drained, upgraded, rebooted and returned to service one at a time while the cluster stays online.
-      - The PostgreSQL major version does not change. Rerun the playbook to resume after an interruption.
+      - The PostgreSQL major version does not change.
+      - Rerun the playbook to resume after an interruption.
     options:
       upgrade_to:
         description: Codename of the target release, such as trixie. Must be the release immediately after the installed one.

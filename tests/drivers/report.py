@@ -89,7 +89,7 @@ SWITCHED = """
 
 Each driver was tested with its recommended pool during a switchover and a failover (on {day}).
 The failover was triggered by isolating the primary. The switchover paused the pools in the same way as
-[`switchover.yml`](switchover.md). Each switchover disconnects clients of the session pools.
+[`switchover.yml`](switchover.md). Each switchover disconnects clients that use session pooling.
 
 | Driver | Pool | Switchover | Failover |
 |---|---|---|---|

@@ -74,7 +74,7 @@ def test_run_stops_at_a_host_that_stays_down_and_resumes(lab: Lab) -> None:
     assert rebooted(lab, before) == {"backup1"}
 
     lab.backup.check_output("systemctl stop pgbackrest-server")
-    workload.refused(lab, "pgbackrest-server.service is inactive on backup1", "reboot")
+    workload.refused(lab, "pgbackrest-server.service is not running on backup1 (state: inactive)", "reboot")
     lab.backup.check_output("systemctl start pgbackrest-server")
     allow_reboots(lab)
     before = boots(lab)

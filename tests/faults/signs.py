@@ -156,7 +156,7 @@ By default, that command tests only one fault per combination of alert and servi
 The tests use the `fast` timing profile and a 15 s scrape interval, with no client load.
 Each fault remains in place until a webhook receives the alert or the cluster recovers automatically.
 
-Times are in seconds from fault injection. Each alert must fire within a time limit: its `for` duration plus {seen} s for metric collection.
+Times are in seconds from fault injection. Each alert must fire within its `for` duration plus {seen} s for metric collection.
 Alertmanager then delays the notification by 15 s, or by up to 2 minutes if it recently sent one for the same alert name.
 
 The last column lists any other alerts that fired. Those in bold are critical and are declared as expected in `tests/faults/signs.py`.

@@ -105,7 +105,7 @@ def _check_date(word: str) -> None:
     parts = [*head.split("-"), tail] if tilde else word.split("-")
     names = ["year", "month", "day offset" if tilde else "day"]
     if len(parts) not in (2, 3):
-        raise Refusal(f"{word!r} is not a date in year-month-day or month-day format (any field may be *)")
+        raise Refusal(f"{word!r} is not a valid date (expected YYYY-MM-DD or MM-DD, where any field may be *)")
     for name, part in zip(names[-len(parts) :], parts, strict=True):
         _check_component(name, part)
 

@@ -100,7 +100,7 @@ def unrehearsed(found: Iterable[Proof], version: int, now: float) -> str:
     last = max(own, key=lambda proof: seconds(proof.proved))
     if not last.ok:
         why = "; ".join(check.detail for check in last.checks if not check.ok)
-        return f"the upgrade rehearsal failed (backup {last.label}, run at {last.proved}): {why}"
+        return f"the last upgrade rehearsal ({last.proved}) using backup {last.label} failed: {why}"
     if now - seconds(last.proved) > REHEARSAL_SECONDS:
         return f"the last rehearsal ran at {last.proved}, more than {REHEARSAL_SECONDS // 3600} hours ago"
     return ""

@@ -284,7 +284,7 @@ def _batch(staged: _Stage, first: int) -> None:
     except SqlError as error:
         if error.state == "55P03":
             raise Refusal(
-                f"The import stopped between batches because another transaction locked {table} for more than {LOCK_SECONDS} s. "
+                f"The import stopped between batches because another transaction held a lock on {table} for over {LOCK_SECONDS} s. "
                 "The data imported so far is consistent",
                 "End that transaction, then retry the import.",
             ) from error

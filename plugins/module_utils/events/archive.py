@@ -134,7 +134,7 @@ def parse(manifest: Manifest, text: str) -> Archive:
     label = manifest.label
     reported = manifest.extras.get("archive")
     if not isinstance(reported, dict) or reported.get("format") != FORMAT:
-        raise Refusal(f"{label} is not an event archive: its manifest does not specify the format {FORMAT}.")
+        raise Refusal(f"{label} is not an event archive: the format in its manifest is not {FORMAT}.")
     if reported.get("version") not in READABLE:
         readable = ", ".join(map(str, READABLE))
         raise Refusal(

@@ -131,7 +131,7 @@ class Target:
             if error.state != "55P03":
                 raise
             raise Refusal(
-                f"The import stopped between batches because another transaction locked the event tables for more than {LOCK_SECONDS} s. "
+                f"The import stopped between batches because another transaction held locks on the event tables for over {LOCK_SECONDS} s. "
                 "The data imported so far is consistent. End that transaction, then retry the import."
             ) from error
 

@@ -401,7 +401,11 @@ def _python_queues(valkey: Valkey, keys: Mapping[str, Any]) -> list[str]:
             {"host": valkey.nodes[0][0], "port": valkey.nodes[0][1], **keys, **retry},
         ),
         ("Celery: app.conf.update(celery)", "celery", celery),
-        ("RQ: rq worker --config persistence, and Queue(connection=redis.from_url(REDIS_URL))", "REDIS_URL", retrying),
+        (
+            "RQ: start workers with rq worker --config persistence, and create queues with Queue(connection=redis.from_url(REDIS_URL))",
+            "REDIS_URL",
+            retrying,
+        ),
         ("Django: from persistence import CACHES", "CACHES", {"default": cache}),
     )
     return [line for usage, name, value in sections for line in ("", f"# {usage}", f"{name} = {value!r}")]

@@ -97,7 +97,7 @@ def addresses(inventory: Inventory) -> Iterator[Problem]:
                 rule="address_loopback",
                 hosts=(host.name,),
                 subject="cluster_address",
-                found=f"{address}, which other hosts cannot reach",
+                found=f"{address}, which is not reachable from other hosts",
                 allowed="an address on the cluster network",
                 remedy="Set cluster_address to the host's address on the cluster network.",
             )

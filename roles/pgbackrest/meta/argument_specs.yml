@@ -125,7 +125,7 @@ argument_specs:
         choices: [none, gz, lz4, zst, bz2]
         default: zst
       pgbackrest_compress_level:
-        description: Compression level. The valid range depends on the algorithm, for example 1 to 19 for C(zst).
+        description: Compression level. Higher numbers compress more. The valid range depends on the algorithm, for example 1 to 19 for C(zst).
         type: int
         default: 3
       pgbackrest_start_fast:
