@@ -5,7 +5,8 @@ argument_specs:
     short_description: Export an Akka.NET journal
     description:
       - Exports the journal, tags, metadata and snapshots to an archive stored with the other backups.
-      - An existing archive with the same name is left unchanged. Use --check for a dry run.
+      - An existing archive with the same name is left unchanged.
+      - Use --check for a dry run.
     options:
       akka_export_database:
         description: Name of the journal database.

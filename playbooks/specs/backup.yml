@@ -23,7 +23,7 @@ argument_specs:
         default: false
       confirm_expire:
         description: >-
-          By default, the last backup taken before the cluster was recreated and the last backup without page checksum errors never expire.
+          By default, two backups never expire: the last one taken before the cluster was recreated, and the last one without page checksum errors.
           Set this option to the cluster name to allow them to expire.
         type: str
         default: ""

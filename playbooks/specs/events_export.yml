@@ -5,7 +5,8 @@ argument_specs:
     short_description: Export an event store
     description:
       - Exports a Marten event store, or a time range of its events, to an archive stored with the other backups.
-      - An existing archive with the same name is left unchanged. Use --check for a dry run.
+      - An existing archive with the same name is left unchanged.
+      - Use --check for a dry run.
     options:
       events_export_database:
         description: Name of the event store database.
@@ -57,7 +58,7 @@ argument_specs:
         elements: str
         default: []
       events_export_recipients:
-        description: List of age public keys to encrypt the archive with. If empty, the archive is not encrypted.
+        description: List of age public keys to encrypt the archive with. An empty list disables encryption.
         type: list
         elements: str
         default: []

@@ -32,7 +32,7 @@ argument_specs:
         elements: str
         default: []
       export_inventory_valkey_user:
-        description: Valkey user that can read the configuration. If not set, the playbook tries the users defined in the Valkey configuration files.
+        description: Valkey user that can read the configuration. By default, the playbook tries the users defined in the Valkey configuration files.
         type: str
         default: default
       export_inventory_valkey_password:

@@ -4,7 +4,7 @@ argument_specs:
   main:
     short_description: Generate Kubernetes manifests for the cluster
     description:
-      - Generates a CloudNativePG cluster and a Valkey StatefulSet from the inventory, without contacting the hosts or Kubernetes.
+      - Generates manifests for a CloudNativePG cluster and a Valkey StatefulSet from the inventory, without contacting the hosts or Kubernetes.
       - The manifests are validated against the Kubernetes and CloudNativePG 1.30 schemas, but have not yet been tested on a live cluster.
     options:
       kubernetes_dir:

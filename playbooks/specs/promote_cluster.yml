@@ -12,7 +12,7 @@ argument_specs:
         type: str
         default: ""
       promote_beside_primary:
-        description: Whether to promote even if the other site still accepts writes, which results in two independent clusters.
+        description: Whether to promote even if the other site still accepts writes. Doing so creates two independent clusters.
         type: bool
         default: false
       promote_wait:

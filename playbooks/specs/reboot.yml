@@ -13,7 +13,7 @@ argument_specs:
         type: bool
         default: false
       reboot_timeout:
-        description: Maximum number of seconds to wait for each host to come back online. The same timeout applies when waiting for running backups.
+        description: Maximum number of seconds to wait for each host to come back online. Also limits the wait for backups to finish.
         type: int
         default: 900
 includes: [switchover]

@@ -4,7 +4,8 @@ argument_specs:
   main:
     short_description: Write an encrypted recovery kit containing the repository settings and passphrases
     description:
-      - The passphrase that encrypts the kit is read from the environment variable HOLDFAST_KIT_PASSPHRASE. No hosts are contacted.
+      - The passphrase that encrypts the kit is read from the environment variable HOLDFAST_KIT_PASSPHRASE.
+      - The playbook does not connect to any hosts.
     options:
       recovery_kit: {description: Path to the recovery kit on the controller., type: str, default: ""}
 needs: [[postgresql]]

@@ -29,7 +29,7 @@ argument_specs:
         type: bool
         default: false
       site_all_tiers_after:
-        description: Deprecated and ignored. This option used to set the number of days between full runs.
+        description: Deprecated and ignored. This option previously set the number of days between full runs.
         type: int
         default: 7
 # Valid values for --tags.

@@ -4,9 +4,9 @@ argument_specs:
   main:
     short_description: Perform a rolling update
     description:
-      - Upgrades packages and applies pending restarts, one component and one member at a time, starting with the replicas.
+      - Upgrades packages and restarts services as needed. Updates one component and one member at a time, starting with the replicas.
       - Stops at the first unhealthy member.
-      - Rerun the playbook to resume. To update a single component, select it with --tags (etcd, patroni,
+      - Rerun the playbook to resume the update. To update a single component, select it with --tags (etcd, patroni,
         pgbackrest, balancer or valkey).
     options:
       update_packages:

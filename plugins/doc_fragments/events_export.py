@@ -18,7 +18,7 @@ options:
     default: ''
   parallel:
     description: Number of parallel readers.
-      If V(0), one reader is used when exporting an active database from the primary, and two otherwise.
+      V(0) means one reader if the source is an active database on the primary, and two readers otherwise.
     type: int
     default: 0
   rate:

@@ -23,7 +23,7 @@ options:
     type: bool
     default: false
   ca_cert:
-    description: Path to a PEM CA bundle used to verify server certificates instead of the system trust store.
+    description: Path to a PEM CA bundle for verifying server certificates. Overrides the system trust store.
     type: path
   client_cert:
     description: Path to the PEM client certificate, if the servers require one. The file may also contain the private key.

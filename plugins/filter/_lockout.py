@@ -17,7 +17,7 @@ positional: host
 options:
   _input:
     description: >-
-      The value of E(SSH_CONNECTION), which is the client's address and port followed by the server's. Empty if the connection does not use
+      The value of E(SSH_CONNECTION) (client address, client port, server address and server port). Empty if the connection does not use
       SSH.
     type: str
     required: true

@@ -26,7 +26,8 @@ options:
     type: dict
     required: true
   primary:
-    description: The primary in C(address:port) format (replication mode only). If set, the input must be C(cluster_plan.valkey.nodes).
+    description: The primary in C(address:port) format (replication mode only). With this option, the input must be
+      C(cluster_plan.valkey.nodes).
     type: str
     default: ""
 """

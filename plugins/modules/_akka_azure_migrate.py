@@ -19,7 +19,7 @@ description:
     M(holdfast.persistence.akka_import) can load into Akka.Persistence.Sql tables.
   - Exports are incremental and skip the data listed in O(known), so you can run the module repeatedly while the application is live. Run a
     final export after stopping the application.
-  - If an archive is incomplete or has not been imported yet, the next run appends to it. Delete the archive directory after importing it.
+  - If an archive is incomplete or has not been imported yet, the next run appends to it. After the import, delete the archive directory.
   - The C(akka_azure_migrate) playbook automates the entire migration.
 options:
   connection_string:
@@ -131,7 +131,7 @@ actors:
   sample: 37
 foreign_snapshots:
   description: >-
-    Persistence IDs affected by an Azure plugin bug that loads another actor's snapshot. Each is mapped to the other actor's ID.
+    Persistence IDs for which the Azure plugin incorrectly loads another actor's snapshot. Each ID is mapped to the other actor's ID.
     The archive contains the correct snapshots.
   type: dict
   returned: success

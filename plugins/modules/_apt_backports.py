@@ -36,7 +36,7 @@ options:
     elements: str
     default: []
   preferences:
-    description: Path to the APT preferences file that pins O(packages). It is written before the APT sources file.
+    description: Path to the APT preferences file that pins O(packages). This file is written before the APT sources file.
     type: path
     default: /etc/apt/preferences.d/holdfast-backports
   path:

@@ -17,7 +17,7 @@ description:
   - Reads the playbook's specification, C(playbooks/specs/NAME.yml), and those of the playbooks it runs.
   - Reports all errors together, before anything is changed. These include invalid option values, role variables of the wrong type, and
     likely typos in C(--extra-vars). An unknown variable is treated as a typo if its name is similar to a known name or has the same prefix.
-  - Also fails if C(--tags) does not match any of the playbook's tags, or if the target groups are empty.
+  - The task fails if C(--tags) does not match any of the playbook's tags, or if the target groups are empty.
   - Accepts user-defined variables, variables prefixed with C(ansible_), and those listed in C(preflight_extra_variables).
   - If the C(help) variable is true, the task prints the playbook's options and then fails intentionally to stop the run.
   - This action plugin runs on the controller and makes no changes. Run it once per play.

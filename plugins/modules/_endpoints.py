@@ -14,7 +14,7 @@ version_added: 0.3.0
 author: The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Creates a directory for each application in C(cluster_applications), containing driver-specific settings and a client certificate.
+  - Creates a directory for each application in C(cluster_applications). Each contains driver settings and a client certificate.
   - Before writing any files, this action plugin runs M(holdfast.persistence.endpoint_check) on the target host to verify that each
     application can log in.
 options:

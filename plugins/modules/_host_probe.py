@@ -86,7 +86,8 @@ options:
     description:
       - Set by the action plugin if O(check_packages) is enabled. Contains C(packages), C(release), C(suite), C(suite_packages) and
         C(source).
-      - If this option is set, the module returns only RV(unavailable) and RV(candidates), or RV(source_error).
+      - If this option is set, the module returns only RV(unavailable) and RV(candidates). On a package source error, it returns
+        only RV(source_error).
     type: dict
 seealso:
   - module: holdfast.persistence._preflight

@@ -15,7 +15,7 @@ author: The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
   - A host that has never been configured passes the check.
-  - This action plugin requires only a shell, because an interrupted release upgrade can leave a host without a working Python interpreter.
+  - An interrupted release upgrade can break Python on a host, so this action plugin uses only the shell.
 options:
   peers:
     description: Other cluster hosts that must be reachable from this host over TCP.

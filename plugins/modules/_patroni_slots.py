@@ -40,7 +40,7 @@ options:
     type: str
     required: true
   excluded:
-    description: Members excluded from this run. Slots cannot be added or removed unless the list is empty.
+    description: Members excluded from this run. Slots can be added or removed only if no members are excluded.
     type: list
     elements: str
     default: []

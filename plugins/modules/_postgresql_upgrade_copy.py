@@ -33,7 +33,7 @@ options:
         before V(switch).
       - V(switch) pauses client traffic, applies the remaining changes, stops the old server and starts Patroni as the leader of the new
         cluster. On replicas (O(lead=false)), this step stops Patroni as soon as the old primary shuts down.
-      - V(tidy) removes the upgrade's replication objects from the old server once it is the primary again.
+      - V(tidy) removes the upgrade's replication objects from the old server after that server becomes the primary again.
     type: str
     choices: [plan, make, copy, prove, switch, tidy]
     required: true
@@ -192,8 +192,8 @@ seconds:
   sample: 3.9
 opened:
   description:
-    - Whether the upgraded cluster accepts writes. If false, no replica started streaming in time, and
-      M(holdfast.persistence._postgresql_upgrade) must be used to allow connections.
+    - Whether the upgraded cluster accepts writes. The value is false if no replica started streaming in time. In that case, use
+      M(holdfast.persistence._postgresql_upgrade) to allow connections.
   type: bool
   returned: O(step=switch) with O(lead)
   sample: true

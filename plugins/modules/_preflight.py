@@ -51,8 +51,8 @@ options:
     type: bool
     default: true
   leaving_host:
-    description: Name of a host that is being removed from the groups selected by C(--tags). If set, the module only checks that the
-      topology is valid without this host.
+    description: Name of a host that is being removed from the groups selected by C(--tags). With this option, the module only checks that
+      the topology is valid without this host.
     type: str
     default: ""
 seealso:

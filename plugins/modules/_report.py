@@ -74,7 +74,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 msg:
-  description: The number of findings per severity or, if O(view=check) fails, the findings that caused the failure.
+  description: The number of findings per severity. If O(view=check) fails, the message lists the findings that caused the failure.
   type: str
   returned: failure, or O(view=report)
   sample: "orders: 1 critical, 2 warning. See the findings and remedies above."

@@ -21,7 +21,7 @@ description:
     file versions each unit has loaded, so the next run can perform the restart. If no record exists, a file is considered loaded if it has
     not changed since the unit started.
   - Entries in O(files), O(units) and O(programs) can be nested lists. An entry is skipped if its C(only_if) key is false.
-  - A helper program is a file C(roles/ROLE/files/NAME.py) that defines a C(main) function. It is installed in
+  - A helper program is stored in C(roles/ROLE/files/NAME.py) and defines a C(main) function. It is installed in
     C(/usr/local/lib/holdfast/programs/NAME) along with its imported modules. The module looks for C(NAME.path), C(NAME.timer) and
     C(NAME.service), in that order, and enables and starts the first one it finds. A service is restarted when its code, settings or unit
     change.
@@ -57,7 +57,7 @@ options:
   kernel_settings:
     description:
       - Runtime kernel settings, keyed by sysctl name or by absolute path under C(/sys).
-      - Settings that cannot be changed, for example in a container, produce a single warning.
+      - If some settings cannot be changed, for example in a container, the module issues a single warning.
     type: dict
     default: {}
   absent_units:

@@ -27,7 +27,7 @@ options:
     suboptions:
       name: {description: Name of the program., type: str, required: true}
       files:
-        description: File contents, keyed by path relative to the program directory. If empty, the program is deleted.
+        description: File contents, keyed by path relative to the program directory. An empty dictionary deletes the program.
         type: dict
         default: {}
       commands:

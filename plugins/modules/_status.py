@@ -68,7 +68,7 @@ EXAMPLES = r"""
 RETURN = r"""
 answers:
   description:
-    - The C(result) of each query, which is empty on failure, and the C(errors) from failed attempts.
+    - The C(result) of each query and the C(errors) from failed attempts. A failed query has an empty C(result).
     - If several servers were tried, C(answered_by) identifies the one that responded.
   type: dict
   returned: success

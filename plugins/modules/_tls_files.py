@@ -90,7 +90,7 @@ options:
     type: int
     default: 365
   client_days:
-    description: Validity period of new certificates for O(clients), in days. If V(0), O(days) is used.
+    description: Validity period of new certificates for O(clients), in days. Set to V(0) to use O(days).
     type: int
     default: 0
   renew_days:

@@ -36,7 +36,7 @@ options:
     choices: [leaves, begin, switch, finish]
     required: true
   proven:
-    description: If V(true), the module does not run the step and only records that it has been verified on all hosts.
+    description: If V(true), the module records the step as verified on all hosts but does not run it.
     type: bool
     default: false
   ca_days:

@@ -99,7 +99,7 @@ options:
   version:
     description:
       - Version to assume if Valkey is neither running nor installed, for example in check mode on a new host.
-      - Otherwise, the version is read from the running server or, if the server is stopped, from the C(valkey-server) binary.
+      - The module normally reads the version from the running server. If the server is stopped, it checks the C(valkey-server) binary.
     type: str
     default: ""
   memory_fraction:
@@ -124,7 +124,7 @@ options:
     default: valkey
 attributes:
   check_mode:
-    description: Reports pending file changes, runtime changes and required restarts. Works before Valkey is installed.
+    description: Reports pending file changes, runtime changes and required restarts. Valkey does not need to be installed.
     support: full
   diff_mode:
     description: Shows changes to files and runtime settings, with secrets masked.

@@ -99,7 +99,7 @@ options:
     default: false
     version_added: 0.3.0
   writable:
-    description: Directory whose write bandwidth is limited by O(jobs[].rate). Leave empty if no rate limit is needed.
+    description: Directory in which writes are throttled to O(jobs[].rate). Leave empty if no rate limit is needed.
     type: str
     default: ""
   unit_dir:

@@ -25,7 +25,7 @@ options:
     type: str
     required: true
   previous_root_passwords:
-    description: Previous C(root) passwords to try during rotation. The password is then changed to O(root_password).
+    description: Previous C(root) passwords to try during rotation. After logging in, the module sets the password to O(root_password).
     type: list
     elements: str
     default: []

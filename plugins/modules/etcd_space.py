@@ -17,7 +17,8 @@ description:
   - If any member's database exceeds 80% of the quota, the module compacts the history, defragments B(every) member (the leader last), and
     then disarms the NOSPACE alarm. This order prevents the next write from raising the alarm again.
   - Verifies that etcd accepts writes by granting and immediately revoking a lease.
-  - Makes no changes if there is no alarm and every database has enough space. The module can be safely interrupted and rerun.
+  - Makes no changes if there is no alarm and every database has enough space.
+  - Can be safely interrupted and rerun.
 options:
   quota_mebibytes:
     description: Database size quota configured on the members, in MiB.

@@ -16,7 +16,7 @@ author:
 description:
   - Exports streams, events and tags in parallel from a single database snapshot. The archive consists of zstd-compressed COPY text files
     and a manifest, which is written last. Archived and compacted streams, tenants, binary events and metadata are included.
-  - Rerunning an interrupted export reuses the archive files whose source rows have not changed. An existing archive with the same name is
+  - Rerunning an interrupted export reuses the archive files whose source rows have not changed. A completed archive with the same name is
     never overwritten.
 extends_documentation_fragment:
   - holdfast.persistence.events

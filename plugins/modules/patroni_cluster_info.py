@@ -15,8 +15,8 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - Returns members, roles, timelines, replication lag, pending restarts and promotion history from a member's REST API.
-  - If O(expect) is set, waits up to O(wait) seconds for the cluster to reach that state, and fails if it does not. Progress is reported
-    while waiting.
+  - If O(expect) is set, the module waits up to O(wait) seconds for the cluster to reach that state and fails on timeout.
+    It reports progress while it waits.
 options:
   expect:
     description: Conditions that the cluster must meet.
@@ -46,12 +46,13 @@ options:
     type: float
     default: 0
   wake:
-    description: Whether to trigger the member's HA loop every second while waiting, instead of every C(loop_wait). Speeds up bootstrap.
+    description: Whether to trigger the member's HA loop every second while waiting, instead of every C(loop_wait). This speeds up
+      bootstrapping.
     type: bool
     default: false
     version_added: 0.3.0
   monitor_user:
-    description: PostgreSQL user with the C(pg_monitor) role, used to query the leader for the base backup progress of new replicas.
+    description: PostgreSQL user with the C(pg_monitor) role. The module connects to the leader as this user to track replica cloning.
     type: str
     default: rewinder
   monitor_password:

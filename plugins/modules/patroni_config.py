@@ -28,8 +28,8 @@ options:
   purge:
     description:
       - Whether to remove all keys that are not in O(config).
-      - C(pause) and C(standby_cluster) are removed only if explicitly set to null, because removing them enables failover or promotes the
-        cluster.
+      - C(pause) and C(standby_cluster) are removed only if explicitly set to null. Removing C(pause) enables failover, and
+        removing C(standby_cluster) promotes the cluster.
       - To remove a logical slot, explicitly set it to null. C(wal_level) remains V(logical) as long as any logical slot exists.
       - During a logical replication upgrade with C(upgrade_postgresql.yml), the module preserves the C(ignore_slots) entry
         and C(wal_level) setting that the upgrade requires.

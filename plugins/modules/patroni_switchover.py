@@ -15,7 +15,7 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - Promotes O(candidate) and waits until it accepts writes. By default, the synchronous standby with the least lag is promoted. The module
-    fails before making changes if the switchover would lose commits or is not possible.
+    fails before making changes if the switchover is not possible or would lose commits.
   - Clients are disconnected when the old primary stops, unless their pools are paused. Set O(pools) to pause PgBouncer on all load
     balancers immediately before the switchover.
   - To have the pools resume automatically, first run M(holdfast.persistence.pgbouncer_pool) with V(state=armed) on each load balancer. If
@@ -23,7 +23,8 @@ description:
   - Patroni can report a slow switchover as failed, so the module polls the cluster for up to O(wait) seconds to determine the outcome.
 options:
   candidate:
-    description: Name of the member to promote. If empty, one is chosen automatically. If it is already the leader, nothing is changed.
+    description: Name of the member to promote. By default, a member is chosen automatically.
+      If the named member is already the leader, nothing is changed.
     type: str
     default: ""
   maximum_lag:

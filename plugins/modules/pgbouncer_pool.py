@@ -14,7 +14,7 @@ version_added: 0.2.0
 author:
   - The holdfast.persistence authors (@holdfast)
 description:
-  - When pausing, PgBouncer waits for open transactions to finish, closes the server connections, and queues new queries. The pause is
+  - To pause a pool, PgBouncer waits for open transactions to finish, closes the server connections, and queues new queries. The pause is
     managed by a transient systemd unit, C(holdfast-pgbouncer-hold.service). The pools resume within O(hold) seconds, even if the unit is
     killed or the Ansible controller goes down.
   - If O(follow) is set, the systemd unit updates the local HAProxy as soon as another Patroni member becomes primary, and resumes the pools
@@ -84,7 +84,7 @@ options:
         type: str
         required: true
       candidate:
-        description: Name of the expected new leader. If empty, any member other than O(follow.leader) is accepted.
+        description: Name of the expected new leader. An empty value matches any member other than O(follow.leader).
         type: str
         default: ""
       members:

@@ -17,7 +17,7 @@ description:
   - Sets the password of each role unless it already matches. Only SCRAM verifiers are sent, so passwords never appear in the
     server log.
   - PgBouncer authenticates to PostgreSQL with credentials cached from client logins. After a password change, a pool cannot open server
-    connections until a client logs in with the new password, so the module immediately logs in to each affected pool.
+    connections until a client logs in with the new password. The module therefore logs in to each affected pool immediately.
   - Update PgBouncer's authentication file with the new passwords first. The module reloads PgBouncer but does not edit the file.
   - Run this module on the primary host as a system user that can log in as a superuser.
 options:

@@ -229,7 +229,7 @@ primary:
   type: str
   sample: node1
 members:
-  description: Status of each member. C(role) is V(primary), V(replica), or V(unknown) if the member is unreachable.
+  description: Status of each member. C(role) is V(primary) or V(replica) for reachable members and V(unknown) for all others.
   returned: always
   type: list
   elements: dict

@@ -28,7 +28,7 @@ options:
     default: []
   roles:
     description:
-      - Existing roles, each with a C(name), a C(settings) dictionary, and C(database_settings), which maps database names to settings.
+      - Existing roles. Each entry has the keys C(name), C(settings) (a dictionary) and C(database_settings) (settings by database name).
         Other keys are ignored.
     type: list
     elements: dict

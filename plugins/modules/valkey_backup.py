@@ -17,7 +17,7 @@ description:
   - Streams one file per shard to this host using the replication protocol. No access to the servers' disks is required.
   - The backup is consistent across shards. Writes are paused on all primaries while the snapshots start. The pause typically lasts
     milliseconds and never exceeds O(max_pause), even if the module is interrupted. Reads are not affected. The backup includes every write
-    acknowledged before the pause, and replication offsets are checked to verify that no shard advanced during the pause.
+    acknowledged before the pause. The module checks replication offsets to verify that no shard advanced during the pause.
   - The backup is stored in C(valkey/LABEL) under O(backup_dir). Its manifest records the slot map, node IDs, offsets, versions, sizes and
     SHA-256 checksums. The directory is named C(LABEL.partial) until it is complete. The next run removes incomplete backups.
   - The module waits if slots are migrating, a primary is down, or a server is already saving a snapshot or rewriting its AOF.
@@ -41,9 +41,9 @@ options:
     default: ""
   kind:
     description:
-      - V(rdb) creates one RDB file per shard and captures the cluster as of the start of the backup.
+      - V(rdb) creates one RDB file per shard. The files contain the data as it was when the backup started.
       - V(aof) creates one AOF directory per shard, containing an RDB snapshot and the writes received while the snapshot was being
-        transferred. This format captures the cluster as of the end of the backup and pauses writes for only one network round trip.
+        transferred. This format captures the cluster as of the end of the backup. Writes pause for only one network round trip.
     type: str
     choices: [rdb, aof]
     default: rdb

@@ -46,7 +46,7 @@ options:
   action:
     description:
       - V(restore) starts or resumes a restore.
-      - V(rollback) rolls back the last restore. It flushes the cluster and loads the pre-restore backup, if one was taken.
+      - V(rollback) undoes the last restore. It flushes the cluster and loads the pre-restore backup, if one was taken.
     type: str
     choices: [restore, rollback]
     default: restore

@@ -15,8 +15,8 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - Migrates slots and their keys between the primaries of a running cluster, moving as few slots as possible.
-  - Does not change membership, roles or replicas. Use M(holdfast.persistence.valkey_cluster) to manage those. That module redistributes
-    slots to match the declared topology, which can undo changes made here.
+  - To change membership, roles or replicas, use M(holdfast.persistence.valkey_cluster) instead. That module redistributes
+    slots to match the declared topology, which can undo your slot migrations.
   - Before moving slots, the module completes any migrations left unfinished by an interrupted run or another tool. It also assigns each
     unowned slot to the node that holds the slot's keys, and distributes empty unowned slots across the primaries.
   - If the module is interrupted, the next run completes the remaining work.

@@ -75,7 +75,7 @@ autobase was measured with its default settings on three similar Debian 13 hosts
 VALKEY = """## Valkey downtime
 
 This table shows the median and maximum downtime for faults that made a shard unavailable for more than 5 s in any run.
-The client uses valkey-py with a 2 s timeout and refreshes the topology after each error.
+The client used valkey-py with a 2 s timeout and refreshed the topology after each error.
 
 | Fault | Fault duration | Without `WAIT` | With `WAIT 1` |
 |---|---|---|---|
@@ -87,7 +87,7 @@ PARTS = """
   With `valkey_replicas: 2`, writes that use `WAIT 1` [resume after 9 s](valkey.md#downtime-by-replica-count).
 - Without `WAIT`, the longest `deaf`, `mute` and `half cut` outages occurred because the client kept querying the isolated node.
   On 2026-12-27, the test was changed to recreate the client after `CLUSTERDOWN`. Downtime was then at most 4.1 s in 18 trials.
-- A later `power loss` run on 2026-12-31 was slower than shown here: 22 to 25 s for Valkey and 30 s for PostgreSQL,
+- Recovery was slower when the `power loss` test was repeated on 2026-12-31. Valkey took 22 to 25 s and PostgreSQL took 30 s,
   including the time to boot four hosts. After a power loss, Valkey primaries start without waiting for an election.
 - The `Valkey primary killed` results predate the [startup delay](../spread.md#restart-after-a-crash) for crashed primaries.
   With this delay, writes that use `WAIT` paused for 15 s, compared with 6 to 7 s without it.

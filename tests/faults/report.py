@@ -193,7 +193,7 @@ def conditions(found: Sequence[Mapping[str, Any]]) -> list[str]:
     versions = ". Other runs used ".join(sorted({one["versions"] for one in found}))
     machine = f"{max(one['cores'] for one in found)} cores"
     return [
-        f"These tests ({when}) ran on {machine} with a load average of {min(loads)} to {max(loads)}. Package versions: {versions}."
+        f"These tests ({when}) ran on {machine}. The load average was {min(loads)} to {max(loads)}. Package versions: {versions}."
     ]
 
 

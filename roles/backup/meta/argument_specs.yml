@@ -41,8 +41,8 @@ argument_specs:
             required: true
           where:
             description:
-              - Whether the job always runs on this host, or runs only while the host is the Patroni primary or the first replica. Defaults to
-                V(here).
+              - Where the job runs. V(here), the default, always runs it on this host.
+                V(primary) and V(replica) run it only while the host is the Patroni primary or the first replica, respectively.
             type: str
             choices: [here, primary, replica]
           delay:
@@ -90,7 +90,7 @@ argument_specs:
           valkey: {daily: 7, weekly: 4, monthly: 12}
           events: {daily: 7, weekly: 4, monthly: 12}
       backup_offsite:
-        description: Object stores that receive a copy of every successful dump and Valkey backup. Physical backups are uploaded by pgBackRest instead.
+        description: Object stores that receive a copy of every successful dump and Valkey backup. pgBackRest uploads physical backups separately.
         type: list
         elements: dict
         default: []
@@ -146,10 +146,10 @@ argument_specs:
           encrypt:
             description:
               - Whether to encrypt file names and contents before uploading. Defaults to V(true).
-              - If encryption is disabled, backups are signed with an HMAC to detect tampering. The HMAC uses the C(offsite_<name>) secret.
+              - If encryption is disabled, backups are signed with an HMAC so that tampering can be detected. The HMAC uses the C(offsite_<name>) secret.
             type: bool
           crypt_password:
-            description: Encryption password. Defaults to the generated secret C(offsite_<name>). Never change this password, and keep a
+            description: Encryption password. Defaults to the generated secret C(offsite_<name>). Never change this password. Keep a
               copy in a separate location.
             type: str
             no_log: true

@@ -25,7 +25,7 @@ argument_specs:
         type: str
         default: "{{ zone | default('') }}"
       cluster_vip:
-        description: Virtual IP address that keepalived assigns to one of the load balancers. If empty, no virtual IP is configured.
+        description: Virtual IP address that keepalived assigns to one of the load balancers. An empty value disables the virtual IP.
         type: str
         default: ""
       cluster_vip_prefix:
@@ -42,7 +42,7 @@ argument_specs:
             generates the connection settings.
           - The corresponding entries are added to C(patroni_users), C(patroni_databases), C(pgbouncer_databases), C(valkey_users) and C(tls_clients). Explicit
             entries in those variables take precedence.
-          - Defaults to the inventory variable C(applications), which is the usual way to set this option.
+          - Defaults to the inventory variable C(applications). In most cases, set that variable instead.
         type: list
         elements: dict
         options:
@@ -70,7 +70,7 @@ argument_specs:
       cluster_postgresql_version:
         description:
           - PostgreSQL major version, from V(15) to V(19). It must be available from the distribution or from C(host_package_source).
-          - If empty, a new cluster uses the distribution's default PostgreSQL version, and an existing cluster keeps its current version.
+          - If no version is set, a new cluster uses the distribution's default PostgreSQL version, and an existing cluster keeps its current version.
           - To upgrade an existing cluster, set the new version and run C(upgrade_postgresql.yml). C(site.yml) does not allow version changes.
         type: str
         default: ""
@@ -200,7 +200,7 @@ argument_specs:
         no_log: true
       cluster_pgbouncer_console_password:
         description:
-          - Password for the PgBouncer user C(pgbouncer_console), used to pause and reconnect the pools. This user does not exist in PostgreSQL.
+          - Password for C(pgbouncer_console), the PgBouncer user that pauses and reconnects the pools. This user does not exist in PostgreSQL.
           - Defaults to a password that is generated once and stored in O(cluster_secrets_dir).
         type: str
         no_log: true

@@ -5,7 +5,7 @@ argument_specs:
     short_description: Deploy etcd as Patroni's distributed configuration store
     description:
       - Runs an etcd member on every host in the C(etcd) group, with mutual TLS for peers and clients, per-user key permissions, and automatic compaction.
-      - The initial bootstrap starts all members in parallel. Later runs restart one member at a time, and only if all other members are healthy.
+      - The initial bootstrap starts all members in parallel. Later runs restart one member at a time, provided that all other members are healthy.
         A member with existing data is never bootstrapped again.
       - A new member, or one that has lost its data, joins the running cluster as a learner and is promoted once it has caught up.
     author: The holdfast.persistence authors (@holdfast)

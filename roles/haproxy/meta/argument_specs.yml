@@ -4,8 +4,8 @@ argument_specs:
   main:
     short_description: Route connections to the PostgreSQL primary or replicas and manage the virtual IP
     description:
-      - HAProxy listens on ports 5000 (primary), 5001 (replicas), 5002 (synchronous replicas) and 7000 (statistics and
-        C(/metrics) over HTTPS, with a client certificate).
+      - HAProxy listens on ports 5000 (primary), 5001 (replicas) and 5002 (synchronous replicas). Port 7000 serves statistics and
+        C(/metrics) over HTTPS and requires a client certificate.
       - Health checks query the Patroni REST API over mutual TLS. Client traffic is passed through at the TCP level, so TLS terminates at PostgreSQL.
       - If C(cluster_vip) is set, keepalived assigns that address to one of the load balancers.
     author: The holdfast.persistence authors (@holdfast)
@@ -39,7 +39,7 @@ argument_specs:
         default: 0
       haproxy_hold:
         description:
-          - Maximum number of seconds to hold a new connection while no member is available. 0 closes the connection immediately.
+          - Maximum number of seconds to hold a new connection while no member is available. Set to 0 to close the connection immediately.
           - Set this higher than the failover time, so that PgBouncer's connection attempts are delayed instead of failing.
           - Defaults to Patroni's ttl + loop_wait + 10.
         type: int

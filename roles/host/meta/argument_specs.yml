@@ -15,8 +15,8 @@ argument_specs:
         version_added: 0.3.0
         description:
           - Package repository to use. V(distribution) uses the host's existing sources. V(pgdg) adds the PGDG repository and is untested.
-          - To add a custom APT repository, provide a dictionary with C(url), C(key) (the ASCII-armored public signing key), and optionally C(suite)
-            (defaults to the host's codename) and C(components) (defaults to C([main])).
+          - To add a custom APT repository, provide a dictionary with C(url) and C(key) (the ASCII-armored public signing key).
+            The optional C(suite) defaults to the host's codename, and C(components) defaults to C([main]).
       host_allow_untested_os:
         type: bool
         default: false
@@ -56,7 +56,7 @@ argument_specs:
         type: dict
         default:
           vm.overcommit_memory: 1
-        description: Kernel parameters for hosts in the C(valkey) group. The defaults allow memory overcommit, which Valkey needs to fork for background saves.
+        description: Kernel parameters for hosts in the C(valkey) group. The defaults allow memory overcommit so that Valkey can fork for background saves.
       host_sysctl_extra:
         type: dict
         default: {}

@@ -48,7 +48,7 @@ argument_specs:
         description:
           - Whether to use a watchdog to reset the host if Patroni cannot demote the primary in time.
           - With V(automatic), Patroni uses O(patroni_watchdog_device) if the device exists.
-          - With V(required), softdog is loaded on hosts without a watchdog device, and a member without a working watchdog cannot be the primary.
+          - With V(required), softdog is loaded on hosts without a watchdog device. A member without a working watchdog cannot be the primary.
         type: str
         choices: ["off", automatic, required]
         default: automatic
@@ -173,7 +173,7 @@ argument_specs:
           - locale: C.UTF-8
           - data-checksums
       patroni_memory:
-        description: Memory budget for PostgreSQL on this host, in MiB. 0 means all memory. Set this if the host also runs other services.
+        description: Memory budget for PostgreSQL, in MiB, or 0 for all of the host's memory. Set this if the host also runs other services.
         type: int
         default: 0
       patroni_workload:
@@ -448,7 +448,7 @@ argument_specs:
           daemons:
             description:
               - Number of nodes that run an async daemon. Creates a dedicated session pool, C(NAME_daemon), with 5 connections per node on each load balancer.
-              - If omitted, the daemons share the C(DATABASE_session) pool, which is sufficient for two nodes.
+              - By default, the daemons share the C(DATABASE_session) pool. That pool is large enough for two nodes.
             type: int
           auto_create:
             description:
@@ -490,7 +490,7 @@ argument_specs:
             type: str
             default: akka_snapshots
           mapping:
-            description: Whether table and column names follow the Akka.Persistence.Sql defaults or the legacy PostgreSQL plugin.
+            description: Whether to use the default table and column names of Akka.Persistence.Sql or those of the legacy PostgreSQL plugin.
             type: str
             choices: [default, postgresql]
             default: default
@@ -499,7 +499,7 @@ argument_specs:
             type: int
             default: 4053
           dns:
-            description: DNS name that resolves to the node addresses. If omitted, the hosts in the C(application) group are used.
+            description: DNS name that resolves to the node addresses. By default, the hosts in the C(application) group are used.
             type: str
           auto_create:
             description:
@@ -528,6 +528,6 @@ argument_specs:
       patroni_start_timeout:
         description: >-
           Maximum number of seconds to wait for a member to reach the C(running) or C(streaming) state.
-          The timeout is extended while a new replica is being cloned, but reinitializing a large replica may require a higher value.
+          The timeout is extended while a new replica is being cloned. You may still need a higher value to reinitialize a large replica.
         type: int
         default: 300

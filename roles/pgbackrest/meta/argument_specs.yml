@@ -31,7 +31,7 @@ argument_specs:
           host:
             description:
               - Name of a host in the C(backup) group. For V(host) repositories, defaults to the first host in the group.
-              - For object storage, setting this option routes all access through the specified host, which keeps the access key and passphrase off the
+              - For object storage, setting this option routes all access through the specified host. The access key and passphrase are then not stored on the
                 PostgreSQL hosts.
             type: str
           path:

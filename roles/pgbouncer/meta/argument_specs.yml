@@ -20,7 +20,7 @@ argument_specs:
         default: true
       pgbouncer_admin_users:
         description:
-          - Users allowed to access the admin console over the network with their PostgreSQL password, in addition to C(pgbouncer_console).
+          - Users besides C(pgbouncer_console) that can access the admin console remotely. They log in with their PostgreSQL passwords.
           - The local C(pgbouncer) user always has access.
         type: list
         elements: str

@@ -35,7 +35,7 @@ argument_specs:
         type: list
         elements: dict
         default: []
-        description: Users and applications for which the client CA issues a certificate, stored as C(clients/<name>.crt) and C(clients/<name>.key).
+        description: Users and applications that need a certificate from the client CA. The files are C(clients/<name>.crt) and C(clients/<name>.key).
         options:
           name:
             type: str
@@ -67,7 +67,7 @@ argument_specs:
       tls_monitoring:
         type: bool
         description:
-          - Whether to install C(monitoring.pem), a certificate from the internal CA that is used to scrape metrics.
+          - Whether to install C(monitoring.pem), the certificate used to scrape metrics. It is issued by the internal CA.
           - Defaults to V(true) on hosts in the C(monitoring) group.
       tls_days:
         type: int

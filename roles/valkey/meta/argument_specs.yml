@@ -24,7 +24,7 @@ argument_specs:
       valkey_instances:
         description:
           - Valkey instances to run on this host.
-          - Defaults to instances on ports 7001 and 7002 in cluster mode, and on port 7001 in replication mode.
+          - Defaults to two instances (ports 7001 and 7002) in cluster mode and one (port 7001) in replication mode.
         type: list
         elements: dict
         options:

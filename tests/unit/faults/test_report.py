@@ -77,7 +77,7 @@ def test_figures_are_median_and_worst_of_the_slower_way_of_all_runs() -> None:
     assert lines[2] == "| f | 3 | 4.0 | 9.0 | 0.5 | 0.5 | 2 | not counted | 3 |"
     assert (
         lines[-1]
-        == "These tests (2026-11-02) ran on 2 cores with a load average of 1.0 to 9.0. Package versions: postgresql-17 17.1."
+        == "These tests (2026-11-02) ran on 2 cores. The load average was 1.0 to 9.0. Package versions: postgresql-17 17.1."
     )
 
 
