@@ -49,7 +49,7 @@ argument_specs:
         type: str
         default: ""
       akka_azure_migrate_snapshot_schema:
-        description: Snapshot schema. The default depends on the table mapping.
+        description: Schema that contains the snapshot table. The default depends on the table mapping.
         type: str
         default: ""
       akka_azure_migrate_offsets:

@@ -25,7 +25,7 @@ argument_specs:
         type: str
         default: ""
       akka_import_snapshot_schema:
-        description: Snapshot schema. The default depends on the table mapping.
+        description: Schema that contains the snapshot table. The default depends on the table mapping.
         type: str
         default: ""
       akka_import_ordering:

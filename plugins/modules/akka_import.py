@@ -32,7 +32,7 @@ options:
     type: str
     default: ''
   snapshot_schema:
-    description: Snapshot schema. Defaults to O(schema), or to V(akka_snapshots) with the V(postgresql) mapping.
+    description: Schema that contains the snapshot table. Defaults to O(schema), or to V(akka_snapshots) with the V(postgresql) mapping.
     type: str
     default: ''
   ordering:

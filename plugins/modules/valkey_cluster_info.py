@@ -62,7 +62,7 @@ epoch:
   type: int
   sample: 6
 slots_assigned:
-  description: Number of slots that have an owner.
+  description: Number of assigned slots.
   returned: always
   type: int
   sample: 16384
