@@ -211,7 +211,9 @@ def test_no_secret_leaves_the_host(found) -> None:
     assert "SCRAM-SHA-256$" not in text
     assert {"postgresql.authentication.superuser.password", "etcd3.password"} <= set(result["patroni"]["hidden"])
     assert any(
-        "app.jwt_secret for user analyst" in note.text for note in planned(result).notes if note.kind == "secret"
+        "app.jwt_secret setting for user analyst" in note.text
+        for note in planned(result).notes
+        if note.kind == "secret"
     )
 
 

@@ -211,7 +211,7 @@ def test_multiple_databases_are_migrated_intact_or_not_at_all() -> None:
         fill(servers.ports[0], 300, 0, databases=3)
         message = fail_module("valkey_cluster", desired(servers, [1, 1, 1, 1]))
         assert "has keys in database 2, but host3" in message
-        assert "cluster-databases 2" in message
+        assert "cluster-databases set to 2" in message
         assert servers.cli(small, "INFO", "keyspace") == "# Keyspace"
         assert missing(servers.ports[0], 300, 0, databases=3) == []
         servers.witness()

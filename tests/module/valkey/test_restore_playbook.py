@@ -95,7 +95,7 @@ def test_the_playbook_refuses_restores_and_goes_back(tmp_path: Path) -> None:
 
         status, text = play()
         assert status != 0
-        assert "rerun the playbook with -e confirm_restore=test" in text
+        assert "rerun it with -e confirm_restore=test" in text
         status, text = play("confirm_restore=test")
         assert status != 0
         assert f"The cluster already contains {KEYS + 5:,} keys" in text
