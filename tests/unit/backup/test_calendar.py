@@ -40,7 +40,7 @@ BAD = [
     ("03:00 03:00", "unexpected"),
     ("*:0/0", "step '0'"),
     ("0 3 * * *", "unexpected"),
-    ("*-*-*-*", "not a date"),
+    ("*-*-*-*", "not a valid date"),
     ("1:2:3:4", "not a time"),
     ("5..3:00", "ends before it starts"),
     ("03:3O", "not a valid minute"),
