@@ -21,6 +21,12 @@
     group/holdfast.persistence.valkey: "{{ lookup('holdfast.persistence._reveal', cluster_plan.valkey.connection)
       | combine({'client_cert': cluster_plan.tls_dir ~ '/backup.pem'}) }}"
   pre_tasks:
+    - name: Check that the inventory defines Valkey instances
+      ansible.builtin.assert:
+        that: cluster_plan.valkey.nodes | length > 0
+        fail_msg: Nothing was changed. valkey_instances is empty on all Valkey hosts. Define the instances and run site.yml first.
+        quiet: true
+
     - name: Require confirmation
       ansible.builtin.assert:
         that: __options.confirm_restore == cluster_plan.name or ansible_check_mode
