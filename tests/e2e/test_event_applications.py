@@ -22,11 +22,10 @@ from harness.lab import Lab, eventually
 
 pytestmark = pytest.mark.dotnet
 
-# In total, over the four combinations of route and lock.
+# Each of the four combinations of route and lock type sees a quarter of these.
 SWITCHOVERS = int(os.environ.get("HOLDFAST_SWITCHOVERS", "20"))
 ROUTES = {"port_5000": (5000, "orderdb"), "session_pool": (6432, "orderdb_session")}
 POOL = (6432, "orderdb")
-LOCKS = ("session", "transaction")
 # Longer than any test. The daemons are killed when their block ends.
 DAEMON_SECONDS = "3000"
 LONGEST_GAP_SECONDS = 30
@@ -69,11 +68,10 @@ def actors(lab: Lab, directory: Path, seconds: int) -> Application:
     return Application(connection(lab, *POOL), directory / "actors", *words)
 
 
-@pytest.mark.parametrize("lock", LOCKS)
 @pytest.mark.parametrize("route", ROUTES)
 @pytest.mark.shared
-def test_projections_resume_after_switchovers(lab: Lab, tmp_path: Path, route: str, lock: str) -> None:
-    with marten(lab, tmp_path, route, lock):
+def test_projections_resume_after_switchovers(lab: Lab, tmp_path: Path, route: str) -> None:
+    with marten(lab, tmp_path, route, "session"), marten(lab, tmp_path, route, "transaction"):
         for _switchover in range(max(1, SWITCHOVERS // 4)):
             before = lab.leader()
             lab.play("switchover")

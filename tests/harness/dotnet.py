@@ -9,6 +9,7 @@ import os
 import subprocess
 import threading
 from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -110,7 +111,7 @@ class Writers:
     def __init__(self, connection_string: str, schema: str, directory: Path) -> None:
         self._connection_string, self._schema, self._directory = connection_string, schema, directory
         self._end = threading.Event()
-        self._thread = threading.Thread(target=self._run)
+        self._executor = ThreadPoolExecutor(1)
         self.rounds: list[dict[str, Any]] = []
         self.acknowledged = directory / "acknowledged"
 
@@ -135,12 +136,14 @@ class Writers:
                 file.write(ids.read_text())
 
     def __enter__(self) -> Writers:
-        self._thread.start()
+        self._running = self._executor.submit(self._run)
         return self
 
     def __exit__(self, *_error: object) -> None:
         self._end.set()
-        self._thread.join()
+        self._executor.shutdown()
+        # A client that crashed has no entry in `rounds`, so its failure must be raised here.
+        self._running.result()
 
     def verified(self) -> dict[str, Any]:
         """Return the number of acknowledged streams that are missing or incorrectly projected."""
