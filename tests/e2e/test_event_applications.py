@@ -11,6 +11,7 @@ import contextlib
 import os
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -32,34 +33,49 @@ LONGEST_GAP_SECONDS = 30
 
 
 @contextlib.contextmanager
-def marten(lab: Lab, directory: Path, route: str, lock: str) -> Iterator[None]:
-    """Run writers and two daemons during the block. Assert that at most one daemon is active and that no event is lost."""
-    schema, pool = f"{route}_{lock}", connection(lab, *POOL)
-    directory /= schema
+def daemons(lab: Lab, directory: Path, route: str, lock: str) -> Iterator[tuple[Application, Application]]:
+    """Run two daemons in the schema named after the directory, and wait until one is active."""
     directory.mkdir()
+    schema, target = ("--schema", directory.name), connection(lab, *ROUTES[route])
     # Create the tables first, or both daemons would try to.
-    with Application(pool, directory / "tables", "marten", "load", "--schema", schema, "--seconds", "1") as setup:
+    with Application(
+        connection(lab, *POOL), directory / "tables", "marten", "load", *schema, "--seconds", "1"
+    ) as setup:
         setup.result()
-    words = ("marten", "daemon", "--schema", schema, "--lock", lock, "--seconds", DAEMON_SECONDS)
+    words = ("marten", "daemon", *schema, "--lock", lock, "--seconds", DAEMON_SECONDS)
     with (
-        Application(connection(lab, *ROUTES[route]), directory / "daemon1", *words) as first,
-        Application(connection(lab, *ROUTES[route]), directory / "daemon2", *words) as second,
+        Application(target, directory / "daemon1", *words) as first,
+        Application(target, directory / "daemon2", *words) as second,
     ):
-        with Writers(pool, schema, directory) as writers:
-            active = eventually(lambda: any(map(is_active, first.lines[-1:] + second.lines[-1:])), bool, 120)
-            assert active, "no daemon became active"
+        active = eventually(lambda: any(map(is_active, first.lines[-1:] + second.lines[-1:])), bool, 120)
+        assert active, "no daemon became active"
+        yield first, second
+
+
+@contextlib.contextmanager
+def marten(lab: Lab, directory: Path, route: str) -> Iterator[None]:
+    """Run writers and daemons for each lock type. Assert that at most one daemon of a pair is active and that no event is lost."""
+    directories = {lock: directory / f"{route}_{lock}" for lock in ("session", "transaction")}
+    writers = [Writers(connection(lab, *POOL), path.name, path) for path in directories.values()]
+    with contextlib.ExitStack() as stack:
+        pairs = [stack.enter_context(daemons(lab, path, route, lock)) for lock, path in directories.items()]
+        with writers[0], writers[1]:
             yield
-        observed = leadership([first.lines, second.lines])
-        print(
-            f"{sum(result['acknowledged'] for result in writers.rounds)} streams acknowledged, "
-            f"longest wait {max(result['longestSeconds'] for result in writers.rounds)} s; "
-            f"two active daemons for {observed.both} s, none for {observed.none:.1f} s"
-        )
-        assert [result["errors"] for result in writers.rounds if result["errors"]] == []
-        assert observed.both == 0
-        assert observed.none < LONGEST_GAP_SECONDS
-        verified = writers.verified()
-        assert (verified["missing"], verified["projectedWrongly"]) == (0, 0), verified
+            for writer in writers:
+                writer.stop()
+        for lock, pair, writer in zip(directories, pairs, writers, strict=True):
+            observed = leadership([daemon.lines for daemon in pair])
+            print(
+                f"{lock} lock: {sum(result['acknowledged'] for result in writer.rounds)} streams acknowledged, "
+                f"longest wait {max(result['longestSeconds'] for result in writer.rounds)} s; "
+                f"two active daemons for {observed.both} s, none for {observed.none:.1f} s"
+            )
+            assert [result["errors"] for result in writer.rounds if result["errors"]] == []
+            assert observed.both == 0
+            assert observed.none < LONGEST_GAP_SECONDS
+        with ThreadPoolExecutor() as executor:
+            for verified in executor.map(Writers.verified, writers):
+                assert (verified["missing"], verified["projectedWrongly"]) == (0, 0), verified
 
 
 def actors(lab: Lab, directory: Path, seconds: int) -> Application:
@@ -71,7 +87,7 @@ def actors(lab: Lab, directory: Path, seconds: int) -> Application:
 @pytest.mark.parametrize("route", ROUTES)
 @pytest.mark.shared
 def test_projections_resume_after_switchovers(lab: Lab, tmp_path: Path, route: str) -> None:
-    with marten(lab, tmp_path, route, "session"), marten(lab, tmp_path, route, "transaction"):
+    with marten(lab, tmp_path, route):
         for _switchover in range(max(1, SWITCHOVERS // 4)):
             before = lab.leader()
             lab.play("switchover")
@@ -82,7 +98,7 @@ def test_projections_resume_after_switchovers(lab: Lab, tmp_path: Path, route: s
 def test_projections_resume_after_a_rolling_update(lab: Lab, tmp_path: Path) -> None:
     containers = [host.backend.name for host in (*lab.hosts.values(), lab.backup)]
     newer_packages.offer(containers, ["postgresql-17", "haproxy", "pgbouncer"], f"+holdfast{int(time.time())}")
-    with marten(lab, tmp_path, "port_5000", "session"), marten(lab, tmp_path, "port_5000", "transaction"):
+    with marten(lab, tmp_path, "port_5000"):
         lab.play("update")
 
 
