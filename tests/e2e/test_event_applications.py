@@ -10,7 +10,7 @@ from __future__ import annotations
 import contextlib
 import os
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -27,6 +27,7 @@ pytestmark = pytest.mark.dotnet
 SWITCHOVERS = int(os.environ.get("HOLDFAST_SWITCHOVERS", "20"))
 ROUTES = {"port_5000": (5000, "orderdb"), "session_pool": (6432, "orderdb_session")}
 POOL = (6432, "orderdb")
+LOCKS = ("session", "transaction")
 # Longer than any test. The daemons are killed when their block ends.
 DAEMON_SECONDS = "3000"
 LONGEST_GAP_SECONDS = 30
@@ -53,13 +54,15 @@ def daemons(lab: Lab, directory: Path, route: str, lock: str) -> Iterator[tuple[
 
 
 @contextlib.contextmanager
-def marten(lab: Lab, directory: Path, route: str) -> Iterator[None]:
+def marten(lab: Lab, directory: Path, route: str, locks: Sequence[str] = LOCKS) -> Iterator[None]:
     """Run writers and daemons for each lock type. Assert that at most one daemon of a pair is active and that no event is lost."""
-    directories = {lock: directory / f"{route}_{lock}" for lock in ("session", "transaction")}
+    directories = {lock: directory / f"{route}_{lock}" for lock in locks}
     writers = [Writers(connection(lab, *POOL), path.name, path) for path in directories.values()]
     with contextlib.ExitStack() as stack:
         pairs = [stack.enter_context(daemons(lab, path, route, lock)) for lock, path in directories.items()]
-        with writers[0], writers[1]:
+        with contextlib.ExitStack() as writing:
+            for writer in writers:
+                writing.enter_context(writer)
             yield
             for writer in writers:
                 writer.stop()
@@ -84,10 +87,17 @@ def actors(lab: Lab, directory: Path, seconds: int) -> Application:
     return Application(connection(lab, *POOL), directory / "actors", *words)
 
 
-@pytest.mark.parametrize("route", ROUTES)
+@pytest.mark.parametrize(
+    ("route", "locks"),
+    [
+        pytest.param("port_5000", LOCKS, id="port_5000"),
+        # Four daemons keep up to 14 connections open, and the session pool has 10.
+        *(pytest.param("session_pool", [lock], id=f"session_pool-{lock}") for lock in LOCKS),
+    ],
+)
 @pytest.mark.shared
-def test_projections_resume_after_switchovers(lab: Lab, tmp_path: Path, route: str) -> None:
-    with marten(lab, tmp_path, route):
+def test_projections_resume_after_switchovers(lab: Lab, tmp_path: Path, route: str, locks: Sequence[str]) -> None:
+    with marten(lab, tmp_path, route, locks):
         for _switchover in range(max(1, SWITCHOVERS // 4)):
             before = lab.leader()
             lab.play("switchover")
