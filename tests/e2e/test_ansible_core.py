@@ -32,7 +32,7 @@ CACHE = ROOT / ".cache/ansible-core"
 TAIL_LINES = 40
 PYTEST = ("python", "-m", "pytest")
 PARTS = {
-    "unit": (*PYTEST, "tests/unit"),
+    "unit": (*PYTEST, "--numprocesses=auto", "--dist=loadfile", "tests/unit"),
     # The installation test creates its own environment, so its result is the same under every release.
     "packaging": (*PYTEST, "tests/packaging", "--ignore", "tests/packaging/test_install.py"),
     # The module tests that start no server.
