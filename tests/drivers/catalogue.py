@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The drivers: where they come from, how their programs run, and which pool the documents give them."""
+"""The driver catalog: installation, test commands and recommended pools."""
 
 from __future__ import annotations
 
@@ -31,10 +31,11 @@ DEBIAN_PACKAGES = (
 
 @dataclass(frozen=True)
 class Driver:
-    """A driver in its defaults, or with the one setting that its remedy names.
+    """A driver with either its default settings or its workaround applied.
 
-    pool is the one that the documents give it; options is how it is told of certificates, in copyable form; remedy is what makes it right
-    on the transaction pool where it is not by default.
+    pool: the pool recommended in the documentation.
+    options: its TLS certificate options, ready to copy.
+    remedy: the workaround for transaction pooling, if one is needed.
     """
 
     name: str
@@ -42,9 +43,9 @@ class Driver:
     pool: str
     options: str
     remedy: str = ""
-    # Whether it is in its defaults, and not shown with a setting.
+    # Whether the driver uses its default settings.
     usual: bool = True
-    # Whether it has all its statements on both pools: the one that got rows of others on the pool that is not its own.
+    # Whether to run the full statement count on both pools. Set for lib/pq, which has returned other clients' rows in transaction mode.
     thorough: bool = False
     variables: Mapping[str, str] = field(default_factory=dict)
 
@@ -58,7 +59,7 @@ def _debian(package: str) -> str:
 
 
 def _remembering(driver: Driver, setting: str) -> list[Driver]:
-    """Return a driver that remembers the columns of its statements, and the same with the setting that ends that."""
+    """Return two variants of a driver that caches column metadata: the default, and one with caching disabled by `setting`."""
     return [
         replace(driver, remedy=f"`{setting}`, if the application stays connected while columns change"),
         replace(
@@ -132,7 +133,7 @@ def key_for(pem: pathlib.Path) -> pathlib.Path:
 
 
 def install_python() -> None:
-    """Have the drivers from PyPI."""
+    """Install the drivers from PyPI."""
     CACHE.mkdir(parents=True, exist_ok=True)
     if not PYTHON.exists():
         subprocess.run(["python3", "-m", "venv", CACHE / "venv"], check=True)
@@ -141,7 +142,7 @@ def install_python() -> None:
 
 
 def install_libraries() -> None:
-    """Have the drivers from PyPI and npm."""
+    """Install the drivers from PyPI and npm."""
     install_python()
     packages.require("npm=npm", "node=nodejs")
     subprocess.run(["npm", "ci", "--silent", "--no-audit", "--no-fund"], cwd=PROGRAMS, check=True)

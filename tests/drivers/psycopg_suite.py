@@ -19,7 +19,7 @@ from drivers.tier import Tier
 
 VERSION = "3.3.4"
 PYTHON = CACHE / "psycopg/bin/python"
-# Tests that fail through a transaction pool, by what they do. Those of the last two passed in the mode `fast`.
+# Known failures through a transaction pool, grouped by cause. The last two groups passed in `fast` mode.
 KNOWN = {
     "end or compare a backend by the number that the pool made up": (
         "test_broken", "test_check_connection", "test_connect_check", "test_connect_no_check", "test_getconn_check",
@@ -37,7 +37,7 @@ KNOWN = {
 
 
 def install() -> None:
-    """Have psycopg of that version and what its tests import."""
+    """Install the pinned psycopg version and its test dependencies."""
     if not PYTHON.exists():
         subprocess.run(["python3", "-m", "venv", PYTHON.parents[1]], check=True)
     packages = [f"psycopg[binary]=={VERSION}", "psycopg-pool", "pytest", "anyio", "pproxy"]
@@ -70,7 +70,7 @@ def reason_of(name: str) -> str:
 
 
 def main() -> int:
-    """Run; return the exit status."""
+    """Compare the direct and pooled runs. Return 1 if there are new pool-only failures."""
     source = pathlib.Path(os.environ.get("HOLDFAST_PSYCOPG", ""))
     if not (source / "tests/fix_db.py").exists():
         sys.exit(f"HOLDFAST_PSYCOPG names no source of psycopg {VERSION}; set it, then run again")

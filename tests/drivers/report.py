@@ -26,9 +26,9 @@ ROOT = pathlib.Path(__file__).parents[2]
 RESULTS = pathlib.Path(__file__).with_name("results.json")
 PAGE = ROOT / "docs/drivers.md"
 SUITE = "trixie"
-# Statements on the pool that a driver is not sent to, where each error costs a login.
+# The statement count for the non-recommended pool, where every error forces a reconnect.
 FEW = 20
-# What each check is to an application.
+# The label for each check in the documentation.
 CHECKS = {
     "read": "parameterized queries",
     "write": "parameterized inserts",
@@ -116,7 +116,7 @@ To connect with a TLS client certificate, set these options in addition to the u
 
 
 def summary(run_: dict[str, Any], general: bool = False) -> str:
-    """Say in a cell what came of a run."""
+    """Summarize a run for a table cell."""
     reported = []
     for check, result in run_["checks"].items():
         if check not in CHECKS or (check in GENERAL) != general:
@@ -131,12 +131,12 @@ def summary(run_: dict[str, Any], general: bool = False) -> str:
 
 
 def sum_of(result: dict[str, Any]) -> int:
-    """Return how often something was done."""
+    """Return the total number of attempts."""
     return int(result["right"] + result["wrong"] + result["errors"])
 
 
 def short(error: str) -> str:
-    """Return an error's text for a cell."""
+    """Sanitize and truncate an error message for a table cell."""
     text = " ".join(error.replace("|", "/").replace("`", "'").split())
     return text if len(text) <= 90 else text[:87] + "..."
 
@@ -176,14 +176,14 @@ def page(results: dict[str, Any]) -> str:
 
 
 def through(result: dict[str, Any]) -> str:
-    """Say what came of statements while the primary changed."""
+    """Summarize the statement results during a switchover or failover."""
     wrong = f", **{result['wrong']} wrong**" if result["wrong"] else ""
     reported = f", `{short(result['error'])}`" if result["errors"] else ""
     return f"{result['errors']} of {sum_of(result):,} failed{wrong}{reported}"
 
 
 def after_alter(run_: dict[str, Any]) -> str:
-    """Say how many reads failed after a column was added."""
+    """Report how many reads failed after a column was added."""
     found = [run_["checks"][check] for check in ("altered", "altered_new")]
     return ", ".join(
         f"{words} {result['errors']} of {sum_of(result)} failed"
@@ -192,7 +192,7 @@ def after_alter(run_: dict[str, Any]) -> str:
 
 
 def problems(results: dict[str, Any]) -> list[str]:
-    """Return what no run may have: wrong rows on any pool, errors on the pool that the page gives the driver."""
+    """Return the failures: wrong rows on any pool, or errors on the driver's recommended pool."""
     found = []
     for name, entry in results["drivers"].items():
         for pool in (TRANSACTION, SESSION):
@@ -205,7 +205,7 @@ def problems(results: dict[str, Any]) -> list[str]:
 
 
 def measured(tier: Tier, bouncer: Bouncer, driver: Driver, count: int) -> dict[str, Any]:
-    """Run one driver on both pools, with fewer statements on the one that it is not sent to."""
+    """Run a driver on both pools, normally with fewer statements on the non-recommended one."""
 
     def renew() -> None:
         bouncer.console("RECONNECT")
@@ -224,7 +224,7 @@ def measured(tier: Tier, bouncer: Bouncer, driver: Driver, count: int) -> dict[s
 
 
 def npgsql(tier: Tier, bouncer: Bouncer) -> dict[str, list[str]]:
-    """Return for each option of Npgsql what was in force at its uses, or the error: with Npgsql's reset, and without."""
+    """Return each Npgsql option's effective values or error, with and without Npgsql's connection reset."""
     words = (
         "Host={host};Port={port};Database={dbname};Username={user};Password={password};SSL Mode=VerifyFull;"
         "Root Certificate={sslrootcert};SSL Certificate={sslcert};SSL Key={sslkey}"
@@ -241,7 +241,7 @@ def npgsql(tier: Tier, bouncer: Bouncer) -> dict[str, list[str]]:
 
 
 def main() -> int:
-    """Run; return the exit status."""
+    """Test the drivers, write the page, and return the exit status."""
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--only", nargs="*", default=[])
     parser.add_argument("--count", type=int, default=1300)

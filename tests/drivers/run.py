@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs a driver's program on a pool and tells what came of it."""
+"""Run a driver's test program against a pool and collect the results."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ CREATE TABLE drivers_written_{worker} (worker int);
 
 @dataclass(frozen=True)
 class Result:
-    """What came of one check: how often the answer was right, was another's, or was an error, and the first error."""
+    """A check's counts of correct results, wrong results and errors, with the first error message."""
 
     check: str
     right: int
@@ -46,7 +46,7 @@ class Result:
 
 @dataclass
 class Run:
-    """What a program told: the driver with its version, and its checks."""
+    """A test program's output: the driver version and check results."""
 
     version: str = ""
     checks: dict[str, Result] = field(default_factory=dict)
@@ -61,7 +61,7 @@ def schema(tier: Tier) -> None:
 
 @contextmanager
 def others(tier: Tier, port: int, clients: int = 4) -> Iterator[None]:
-    """Other clients of the pool at work meanwhile, so that it changes servers."""
+    """Run pgbench in the background so that the pool reassigns server connections between clients."""
     script = tier.folder / "others.sql"
     script.write_text("SELECT id FROM drivers_rows LIMIT 1;\n")
     script.chmod(0o644)
@@ -119,7 +119,7 @@ def run(
 
 
 def written(tier: Tier, reported: Result) -> Result:
-    """Return the check of writes with those counted as wrong that went into another worker's table."""
+    """Return the write result, counting rows inserted into another worker's table as wrong."""
     foreign = sum(
         tier.execute(f"SELECT count(*) FROM drivers_written_{worker} WHERE worker <> {worker}")[0][0]
         for worker in range(WORKERS)

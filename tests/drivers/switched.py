@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Drivers at work while the primary changes: planned, as switchover.yml does it, and lost with its host.
+"""Test the drivers during a planned switchover and a failover.
 
     python -m drivers.switched [NAME ...]
 
-All drivers in their defaults work at once, each on the pool that the documents give it. They read, and the primary is switched while the
-pools are paused; they write, and the primary is cut off and another one promoted.
-What came of it goes into results.json and docs/drivers.md.
+All drivers run concurrently with default settings on their recommended pools. While they read, the pools are paused for a switchover,
+as in switchover.yml. While they write, the primary is isolated and a standby is promoted.
+Results are written to results.json and docs/drivers.md.
 """
 
 from __future__ import annotations
@@ -28,11 +28,11 @@ from drivers.report import PAGE, RESULTS, SUITE, page
 from drivers.run import Result
 from drivers.tier import DATABASE, OWNER, Bouncer, Tier
 
-# Each statement rests in the server, so that all have their turn on a small machine.
+# Each statement sleeps on the server so that no driver is starved of CPU on a small machine.
 REST_SECONDS = 0.02
 COUNT = 1500
 LIMIT = 300
-# One connection each: a balancer has ten sessions for a database by default.
+# One connection per driver, because a load balancer allows ten sessions per database by default.
 WORKERS = 1
 SCHEMA = f"""
 DROP SCHEMA IF EXISTS {OWNER} CASCADE;
@@ -47,7 +47,7 @@ CREATE TRIGGER rest BEFORE INSERT ON {OWNER}.drivers_written_0 FOR EACH ROW EXEC
 
 
 class Program:
-    """A driver at work; it reads first, then writes."""
+    """A running driver test program, which reads first and then writes."""
 
     def __init__(self, driver: Driver, tier: Tier, port: int, count: int) -> None:
         self.driver = driver
@@ -72,12 +72,12 @@ class Program:
                 self._news.notify_all()
 
     def begin(self) -> None:
-        """Wait until it is at work."""
+        """Wait for the program's first line of output."""
         with self._news:
             assert self._news.wait_for(lambda: self._begun, LIMIT), f"{self.driver.name} does not begin"
 
     def result(self, check: str) -> Result:
-        """Wait for what came of a check."""
+        """Wait for a check's result and return it."""
         with self._news:
             assert self._news.wait_for(lambda: check in self._reported, LIMIT), (
                 f"{self.driver.name} does not end: {check}"
@@ -85,13 +85,13 @@ class Program:
             return self._reported[check]
 
     def still(self, check: str) -> bool:
-        """Whether it is still at it."""
+        """Return whether a check has yet to finish."""
         return check not in self._reported
 
 
 @contextmanager
 def at_work(tier: Tier, port: int, chosen: Iterable[Driver], count: int) -> Iterator[list[Program]]:
-    """Start the drivers; end them at the end."""
+    """Start the driver programs and kill them on exit."""
     programs = [Program(driver, tier, port, count) for driver in chosen]
     try:
         for program in programs:
@@ -99,14 +99,14 @@ def at_work(tier: Tier, port: int, chosen: Iterable[Driver], count: int) -> Iter
         yield programs
     finally:
         for program in programs:
-            # Programs in PHP, Perl and Ruby have a process for each worker.
+            # The PHP, Perl and Ruby programs fork a process per worker.
             os.killpg(program.process.pid, signal.SIGKILL)
             program.process.wait()
 
 
 @contextmanager
 def held(tier: Tier, name: str) -> Iterator[None]:
-    """Keep a table or view from all drivers meanwhile, so that none is done with its work before the change that it is to live through."""
+    """Lock a table or view so that no driver finishes before the switchover or failover."""
     with psycopg.connect(
         host=str(tier.primary.folder), port=tier.primary.port, user="postgres", dbname=DATABASE
     ) as connection:
@@ -115,7 +115,7 @@ def held(tier: Tier, name: str) -> Iterator[None]:
 
 
 def through(tier: Tier, bouncer: Bouncer, chosen: Iterable[Driver], count: int = COUNT) -> dict[str, dict[str, Any]]:
-    """Let drivers work while the primary changes twice; return for each its pool, and what came of it when planned and when lost."""
+    """Run the drivers through a switchover and a failover. Return each driver's pool and both results."""
     tier.execute(SCHEMA)
     standby = tier.standby()
     with ExitStack() as stack:
@@ -133,7 +133,7 @@ def through(tier: Tier, bouncer: Bouncer, chosen: Iterable[Driver], count: int =
         assert not early, f"had written everything before the primary was lost: {', '.join(early)}"
         lost = {program.driver.name: program.result("write") for program in programs}
         pools = {program.driver.name: program.driver.pool for program in programs}
-    # What was acknowledged is there; an error leaves open whether its row is.
+    # Every acknowledged row must exist. An insert that returned an error may also have committed.
     ((rows,),) = tier.execute(f"SELECT count(*) FROM {OWNER}.drivers_written_0")
     acknowledged = sum(result.right for result in lost.values())
     assert rows >= acknowledged, f"{acknowledged} rows were acknowledged, {rows} are there"
@@ -143,7 +143,7 @@ def through(tier: Tier, bouncer: Bouncer, chosen: Iterable[Driver], count: int =
 
 
 def problems(switched: dict[str, dict[str, Any]]) -> list[str]:
-    """Return what no change of the primary may cost: a wrong row, or an error of a planned one but for the end of a session."""
+    """Return the failures: wrong rows, or switchover errors beyond one disconnect per session-pooled connection."""
     found = []
     for name, entry in switched.items():
         if entry["planned"]["wrong"] or entry["lost"]["wrong"]:
@@ -156,10 +156,10 @@ def problems(switched: dict[str, dict[str, Any]]) -> list[str]:
 
 
 def main() -> int:
-    """Run; return the exit status."""
+    """Test the drivers, write the page, and return the exit status."""
     install()
     with Tier() as tier:
-        # Those with a setting have rows on the pools.
+        # Variants with a workaround are covered by the pool compatibility tests.
         chosen = [driver for driver in drivers(key_for(tier.authority.pem)) if driver.usual]
         if sys.argv[1:]:
             chosen = [driver for driver in chosen if driver.name in sys.argv[1:]]

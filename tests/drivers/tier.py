@@ -27,11 +27,11 @@ from postgresql.conftest import USER, Authority, Cluster, Database, Programs, fi
 from postgresql_releases import lay_out, unpack
 
 ROOT = pathlib.Path(__file__).parents[2]
-# Applications' users, each with its name as the password.
+# Application users. Each password equals the user name.
 OWNER, OTHER = "app", "other"
 DATABASE = "orderdb"
 MAX_CONNECTIONS = 200
-# As the role's: a new connection waits until there is a primary. A server in maintenance is none.
+# As in the haproxy role, new connections wait for a primary. A server in maintenance mode does not count.
 HAPROXY = """
 global
     maxconn 4000
@@ -55,7 +55,7 @@ backend members
 
 
 def wait_for(condition: Callable[[], bool], what: Callable[[], str], seconds: float = 120) -> None:
-    """Wait until a condition is true; what says what it waited for."""
+    """Wait until a condition is true. `what` returns its description for the timeout message."""
     deadline = time.monotonic() + seconds
     while not condition():
         assert time.monotonic() < deadline, f"never: {what()}"
@@ -63,7 +63,7 @@ def wait_for(condition: Callable[[], bool], what: Callable[[], str], seconds: fl
 
 
 class Bouncer:
-    """A PgBouncer of a Debian release with the role's configuration for some variables."""
+    """A Debian release's PgBouncer, configured from the role's templates with the given variables."""
 
     def __init__(self, tier: Tier, suite: str, variables: dict[str, Any], settings: dict[str, str]) -> None:
         self._tier = tier
@@ -92,10 +92,10 @@ class Bouncer:
         render_into(self.folder, ["pgbouncer/pgbouncer.ini", "pgbouncer/hba.conf"], "node1", **host, **given)
         path = self.folder / "pgbouncer.ini"
         text = path.read_text().replace("/etc/pgbouncer/", f"{self.folder}/")
-        # Chosen last: rendering takes its time, and who shares a port (so_reuseport) shares its clients.
+        # Pick the port after the slow rendering step, or another instance could bind it first and receive our clients (so_reuseport).
         (self.port,) = free_ports(1)
         own = {"listen_port": self.port, "so_reuseport": 0, "unix_socket_dir": self.folder, **settings}
-        # The last word counts.
+        # Later settings override earlier ones.
         lines = [f"{key} = {value}" for key, value in own.items()]
         path.write_text("\n".join([text, *lines, ""]))
 
@@ -109,31 +109,31 @@ class Bouncer:
         return True
 
     def console(self, command: str) -> list[dict[str, Any]]:
-        """Run a command on the console and return its rows."""
+        """Run an admin console command and return its rows."""
         with psycopg.connect(
             **self._tier.access(self.port, "pgbouncer", "pgbouncer_console"), autocommit=True, prepare_threshold=None
         ) as connection:
-            # The console knows simple queries alone.
+            # The admin console supports only the simple query protocol.
             cursor = psycopg.ClientCursor(connection, row_factory=psycopg.rows.dict_row)
             cursor.execute(command.encode())
             return cursor.fetchall() if cursor.description else []
 
     @property
     def socket(self) -> str:
-        """The path of its console on this host, for who acts as USER."""
+        """The Unix socket path, which gives USER access to the admin console."""
         return f"{self.folder}/.s.PGSQL.{self.port}"
 
     def close(self) -> None:
-        """End it at once."""
+        """Kill PgBouncer."""
         # PgBouncer 1.18 has no handler for SIGQUIT, which the background jobs of a shell script ignore.
         self.process.kill()
         self.process.wait(timeout=20)
 
 
 class Tier:
-    """PostgreSQL and HAProxy. A context; PgBouncers are added by bouncer().
+    """A context manager that runs PostgreSQL and HAProxy. Add PgBouncer instances with bouncer().
 
-    release: Debian's suite and its major version of PostgreSQL; that of this machine if not given.
+    release: the Debian suite and PostgreSQL major version. Defaults to the local installation.
     """
 
     def __init__(self, release: tuple[str, int] | None = None) -> None:
@@ -154,7 +154,7 @@ class Tier:
         path = self.folder / "haproxy.cfg"
         hold = ROOT / "roles/haproxy/files/hold.lua"
         path.write_text(HAPROXY.format(front=self.front, server=self.primary.port, folder=self.folder, hold=hold))
-        # Names of HAProxy's servers: the primary's, and the one that is free.
+        # HAProxy server names: the current primary and the spare slot.
         self._servers = ("one", "other")
         self.haproxy = subprocess.Popen([unpack("trixie", "haproxy") / "run/haproxy", "-db", "-f", path])
         self._stack.callback(self.haproxy.wait)
@@ -162,7 +162,7 @@ class Tier:
         return self
 
     def _stop(self) -> None:
-        # Another server may lead by then.
+        # The primary may have changed since this callback was registered.
         self.primary.stop()
 
     def __exit__(self, *_error: object) -> None:
@@ -194,23 +194,20 @@ class Tier:
         for role in (OWNER, OTHER):
             database.query(f"CREATE ROLE {role} LOGIN PASSWORD '{role}'")
         database.query("CREATE ROLE pgbouncer LOGIN PASSWORD 'pgbouncer'")
-        # PgBouncer of bookworm looks passwords up in the database that the client wants, which is made of template1.
+        # On bookworm, PgBouncer runs auth_query in the client's target database, which is cloned from template1.
         for name in ("postgres", "template1"):
             database.query((ROOT / "roles/patroni/files/pgbouncer.sql").read_text(), name)
         database.query(f"CREATE DATABASE {DATABASE} OWNER {OWNER}")
         return database
 
     def bouncer(self, suite: str, variables: dict[str, Any], settings: dict[str, str] | None = None) -> Bouncer:
-        """Start a PgBouncer of that release with variables of the role, and settings that replace what it rendered.
-
-        It ends with the tier.
-        """
+        """Start a Debian release's PgBouncer, which runs until the tier exits. `settings` override the file rendered from `variables`."""
         found = Bouncer(self, suite, variables, settings or {})
         self._stack.callback(found.close)
         return found
 
     def standby(self) -> Database:
-        """Add a replica that the primary waits for; return it."""
+        """Add a synchronous standby and return it."""
         name = f"standby{self.primary.port}"
         found = Cluster(self.folder, self.authority, self.primary.programs, self.primary).add_replica(name)
         self.primary.query("ALTER SYSTEM SET synchronous_standby_names = '*'")
@@ -219,7 +216,7 @@ class Tier:
         return found
 
     def switch(self, standby: Database, bouncer: Bouncer) -> None:
-        """Let a replica lead while the pools of a PgBouncer are paused, as switchover.yml does."""
+        """Switch over to a standby while PgBouncer's pools are paused, as switchover.yml does."""
         access = self.access(bouncer.port, "pgbouncer", "pgbouncer_console")
         del access["dbname"]
         pools = Pools(psycopg, {"here": access.pop("host")}, access)
@@ -230,8 +227,8 @@ class Tier:
             pools.resume()
 
     def lose(self, standby: Database, bouncer: Bouncer) -> None:
-        """Cut the primary off in the middle of its work, then let a replica lead."""
-        # As with a host, all connections are gone at once: a login on one of the last would be lost, too.
+        """Isolate the primary under load, then promote a standby."""
+        # Freeze PgBouncer so that all connections drop at once, as in a host failure. Otherwise, a login could use one about to close.
         bouncer.process.send_signal(signal.SIGSTOP)
         try:
             self._tell_haproxy(f"set server members/{self._servers[0]} state maint")
@@ -260,7 +257,7 @@ class Tier:
         assert "rror" not in answer and "such" not in answer, f"{command}: {answer}"
 
     def access(self, port: int, database: str = DATABASE, user: str = OWNER) -> dict[str, Any]:
-        """Return libpq's parameters."""
+        """Return the libpq connection parameters."""
         return {
             "host": "127.0.0.1", "port": port, "dbname": database, "user": user, "password": user,
             "sslmode": "verify-full", "sslrootcert": str(self.authority.ca), "sslcert": str(self.authority.pem),
@@ -268,7 +265,7 @@ class Tier:
         }  # fmt: skip
 
     def environment(self, port: int, database: str = DATABASE, user: str = OWNER) -> dict[str, str]:
-        """Return the same as libpq's variables, with those of this process."""
+        """Return the current environment with the connection parameters added as libpq variables."""
         names = {"dbname": "DATABASE"}
         given = {
             f"PG{names.get(key, key.upper())}": str(value) for key, value in self.access(port, database, user).items()

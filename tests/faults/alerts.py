@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Break a lab that is watched, and see which alerts reach people.
+"""Inject faults into a monitored lab and check which alerts are delivered.
 
-Each fault lasts until a webhook has the alert that names it. What was seen goes into results/alerts.json and docs/benchmarks/alerts.md.
-An alert that is late is a problem, and so is a critical one that is not declared for its fault. tests/e2e/test_alerts.py runs this.
+Each fault lasts until the webhook receives its alert. Results are written to results/alerts.json and docs/benchmarks/alerts.md.
+Late alerts and unexpected critical alerts count as failures. Run by tests/e2e/test_alerts.py.
 """
 
 from __future__ import annotations
@@ -27,25 +27,25 @@ RESULTS = ROOT / "tests/faults/results/alerts.json"
 PAGE = ROOT / "docs/benchmarks/alerts.md"
 # Alertmanager's group_interval and group_wait, plus a margin.
 DELIVERY = 150
-# Longer than alerts stay quiet after a playbook.
+# Longer than the alert suppression window after a playbook run.
 CALM = 480
 
 
 def read() -> dict[str, Seen]:
-    """Return what earlier runs saw, by fault."""
+    """Return the results of earlier runs, keyed by fault."""
     found = json.loads(RESULTS.read_text(encoding="utf-8")) if RESULTS.exists() else {}
     return {fault: Seen(**seen) for fault, seen in found.items()}
 
 
 def write(results: dict[str, Seen]) -> None:
-    """Write the results and their page."""
+    """Save the results and regenerate the benchmark page."""
     data = {fault: asdict(results[fault]) for fault in SIGNS if fault in results}
     RESULTS.write_text(json.dumps(data, indent=1) + "\n", encoding="utf-8")
     PAGE.write_text(signs.page(results), encoding="utf-8")
 
 
 def seconds_until(condition: Callable[[], bool], since: float, limit: float) -> int | None:
-    """Return the seconds from a moment until a condition holds; None if it does not within the limit."""
+    """Wait for a condition and return the seconds elapsed from `since`, or None on timeout."""
     while not condition():
         if time.monotonic() - since > limit:
             return None
@@ -54,7 +54,7 @@ def seconds_until(condition: Callable[[], bool], since: float, limit: float) -> 
 
 
 class Watched:
-    """A lab, its Prometheus, and what its webhook has received."""
+    """A monitored lab, with its Prometheus server and the alerts received by its webhook."""
 
     def __init__(self, lab: Lab, prometheus: Prometheus, received: list[Labels]) -> None:
         self._lab, self._prometheus, self._received = lab, prometheus, received
@@ -98,7 +98,7 @@ class Watched:
                 seen.bound = self._rules[sign.alert]["duration"] + signs.SEEN
                 self._await_alert(sign, seen, struck)
             else:
-                # No condition tells that nothing comes.
+                # No alert is expected, so there is nothing to poll for.
                 time.sleep(signs.SEEN)
         finally:
             wound.heal()
@@ -108,7 +108,7 @@ class Watched:
         return seen
 
     def _knock(self) -> None:
-        """Send a packet as a client would: a cut from the clients shows by what is dropped."""
+        """Send a packet from the client network, because a partition is confirmed by counting dropped packets."""
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as client:
             client.sendto(b"", (self._lab.environment["PGHOST"], int(self._lab.environment["PGPORT"])))
 

@@ -18,7 +18,7 @@ NUMBERS = itertools.count(1)
 ETCD_PORTS = "2379,2380"
 ASIDE = "/run/holdfast-faults"
 FAKED = "/run/holdfast-clock"
-# Whose clocks these are, PostgreSQL as a child of the first.
+# The units that run with a fake clock. PostgreSQL inherits it from Patroni.
 CLOCKED = ("patroni", "patroni-guard")
 
 
@@ -59,14 +59,14 @@ def _kill(machine: Machine, process: int, what: str, signal: str = "KILL") -> Wo
 
     def heal() -> None:
         if signal == "STOP" and _start_of(machine, process) == started:
-            # The guard may end it in this very moment.
+            # The guard may have just killed the process.
             machine.shell(f"kill -CONT {process} || ! kill -0 {process}")
 
     return Wound(machine.name, happened, heal)
 
 
 def _start_of(machine: Machine, process: int) -> str:
-    """Return when a process began, by its kernel: tells two processes of one number apart."""
+    """Return a process's start time, which is used to detect PID reuse."""
     return machine.answers(f"cut -d' ' -f22 /proc/{process}/stat")
 
 
@@ -101,7 +101,7 @@ def service(unit: str, where: Callable[[Lab], Machine], signal: str) -> Callable
 
 
 def valkey_server(role: str, signal: str) -> Callable[[Lab], Wound]:
-    """Signal a Valkey server of a role."""
+    """Signal a Valkey server that has the given role."""
 
     def strike(lab: Lab) -> Wound:
         machine, port = lab.valkey_role(role)
@@ -167,7 +167,7 @@ def _bring(machine: Machine, back: str) -> None:
 
 
 def _rules(machine: Machine, rules: list[str]) -> Wound:
-    """Put rules in front of a host's own firewall, in chains of this strike."""
+    """Insert DROP rules ahead of the host's firewall rules, in chains dedicated to this fault."""
     chains = {side: f"{CHAIN}-{next(NUMBERS)}" for side in ("INPUT", "OUTPUT")}
     for side, chain in chains.items():
         machine.network("iptables", "-N", chain)
@@ -185,7 +185,7 @@ def _rules(machine: Machine, rules: list[str]) -> Wound:
         if machine.state != "running":
             return
         for side, chain in chains.items():
-            # A host that has been down in between has forgotten them.
+            # The chains are gone if the host has rebooted.
             if chain in machine.network("iptables", "-S", side).split():
                 machine.network("iptables", "-D", side, "-j", chain)
                 machine.network("iptables", "-F", chain)
@@ -199,19 +199,19 @@ def _peers(lab: Lab, machine: Machine) -> list[str]:
 
 
 def cut_off(where: Callable[[Lab], Machine]) -> Callable[[Lab], Wound]:
-    """Cut a host from everybody, both ways."""
+    """Drop all of a host's incoming and outgoing traffic."""
     return lambda lab: _rules(where(lab), ["INPUT -i eth0", "OUTPUT -o eth0"])
 
 
 def half_cut(lab: Lab, where: Callable[[Lab], Machine] = Lab.primary) -> Wound:
-    """Cut a host, by default the primary's, from the other hosts; clients still reach it."""
+    """Partition a host (by default, the primary) from its peers, leaving it reachable by clients."""
     machine = where(lab)
     rules = [f"INPUT -s {a}" for a in _peers(lab, machine)] + [f"OUTPUT -d {a}" for a in _peers(lab, machine)]
     return _rules(machine, rules)
 
 
 def one_way(side: str) -> Callable[[Lab], Wound]:
-    """Cut one direction between the primary's host and the others: INPUT, it hears nothing; OUTPUT, it says nothing."""
+    """Drop the primary's incoming (INPUT) or outgoing (OUTPUT) peer traffic."""
 
     def strike(lab: Lab) -> Wound:
         machine = lab.primary()
@@ -222,7 +222,7 @@ def one_way(side: str) -> Callable[[Lab], Wound]:
 
 
 def from_etcd(lab: Lab) -> Wound:
-    """Cut the primary's host from the other members of etcd, and its own member from them."""
+    """Block etcd client and peer traffic between the primary's host and the other hosts."""
     machine = lab.primary()
     rules = []
     for address in _peers(lab, machine):
@@ -246,7 +246,7 @@ def lossy(lab: Lab) -> Wound:
 
 
 def slow(lab: Lab) -> Wound:
-    """Let the primary's host send one megabit a second."""
+    """Limit outgoing bandwidth on the primary's host to 1 Mbit/s."""
     machine = lab.primary()
     machine.network(
         "tc", "qdisc", "add", "dev", "eth0", "root", "tbf", "rate", "1mbit", "burst", "32kbit", "latency", "400ms"
@@ -281,11 +281,11 @@ def etcd_quorum(lab: Lab) -> Wound:
     return Wound(" and ".join(machine.name for machine in machines), happened, heal)
 
 
-# Disks. A small file system in memory takes the place of a directory, with what is in it, and is filled.
+# Disks. To simulate a full disk, a directory is moved to a small tmpfs, which is then filled.
 
 
 def _small(machine: Machine, unit: str, directory: str, size: str) -> None:
-    """Put a small file system with the same content over a directory; whatever happens the unit runs afterwards."""
+    """Mount a small tmpfs copy over a directory. The unit is restarted even on failure."""
     machine.shell(
         f"trap '! mountpoint -q {ASIDE} || umount {ASIDE}; systemctl start --no-block {unit}' EXIT;"
         f" systemctl stop {unit}; d=$(readlink -f {directory});"
@@ -296,7 +296,7 @@ def _small(machine: Machine, unit: str, directory: str, size: str) -> None:
 
 
 def _whole(machine: Machine, unit: str, directory: str) -> None:
-    """Put what is in the small file system back in the directory below it. The old content stays until the copy stands."""
+    """Unmount the tmpfs and copy its contents back to the underlying directory, via a staging directory."""
     machine.shell(
         f"d=$(readlink -f {directory}); mountpoint -q \"$d\" || exit 0; trap 'systemctl start --no-block {unit}' EXIT;"
         f' rm -f "$d/filler"; systemctl stop {unit}; mkdir -p {ASIDE}; cp -a "$d/." {ASIDE}/; umount "$d";'
@@ -306,7 +306,7 @@ def _whole(machine: Machine, unit: str, directory: str) -> None:
 
 
 def _lead(lab: Lab, machine: Machine) -> None:
-    """Let a host's PostgreSQL lead, by Patroni's own switchover."""
+    """Switch over to a host with patronictl, unless it is already the primary."""
     leader = lab.primary()
     if leader != machine:
         names = f"--leader {leader.name} --candidate {machine.name}"
@@ -315,7 +315,7 @@ def _lead(lab: Lab, machine: Machine) -> None:
 
 
 def full_disk(unit: str, directory: str, size: str, where: Callable[[Lab], Machine]) -> Callable[[Lab], Wound]:
-    """Fill the file system of a directory to the last byte."""
+    """Fill a directory's file system completely."""
 
     def strike(lab: Lab) -> Wound:
         machine = where(lab)
@@ -343,7 +343,7 @@ def full_disk(unit: str, directory: str, size: str, where: Callable[[Lab], Machi
 
 
 def clock(step: str) -> Callable[[Lab], Wound]:
-    """Step the clock that the primary's Patroni, its guard and PostgreSQL see, while they run."""
+    """Step the clock of the primary's running Patroni, guard and PostgreSQL processes."""
 
     def strike(lab: Lab) -> Wound:
         machine = lab.replica()
@@ -379,14 +379,14 @@ def _stepped(machine: Machine) -> bool:
 
 
 def _step_back(machine: Machine) -> None:
-    """Give the true clock back, which is a step as well, and let what follows from it begin."""
+    """Restore the real time, and wait for any effects of this second clock step to appear."""
     machine.shell(f"echo +0 > {FAKED}")
     await_true(lambda: "the clock is still another" if _stepped(machine) else "", 10)
-    # Where nothing follows there is nothing to wait for: what does begins within two of HAProxy's checks, of a second each.
+    # There may be no effect to poll for. Any effect appears within two HAProxy health checks (1 s each).
     time.sleep(2)
 
 
-# Two at once
+# Combined faults
 
 
 def both(first: Callable[[Lab], Wound], second: Callable[[Lab], Wound], between: float = 0.0) -> Callable[[Lab], Wound]:
@@ -411,11 +411,11 @@ def both(first: Callable[[Lab], Wound], second: Callable[[Lab], Wound], between:
 
 
 def primary_and_etcd_leader(lab: Lab) -> Wound:
-    """Kill the hosts of the primary and of etcd's leader; where that is one host, only that."""
+    """Kill the primary's host and, if it runs elsewhere, the etcd leader process."""
     primary, leader = lab.primary(), lab.etcd_leader()
     if primary == leader:
         return host("kill", lambda _lab: primary)(lab)
-    # Two of three hosts have no quorum: kill the host of one and the process of the other.
+    # Losing two of three hosts would break quorum, so kill only the etcd process on the second.
     return both(host("kill", lambda _lab: primary), service("etcd", lambda _lab: leader, "KILL"))(lab)
 
 

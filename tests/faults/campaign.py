@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Break the lab while clients write, then check every acknowledged write.
+"""Inject faults into the lab under write load, then verify every acknowledged write.
 
     python -m faults.campaign [--only NAME …] [--runs N] [--output DIRECTORY]
     python -m faults.campaign --seeds 1-100 [--output DIRECTORY]
 
-Without options: every fault once, in a fixed order. With seeds: one short schedule of faults that overlap by chance for
-each seed; a seed that is in the results already is left out. Exits 1 if a promise was broken or something did not come back.
+By default, each fault runs once, in a fixed order. With --seeds, each seed generates a short random schedule of faults that may overlap.
+Seeds that already have results are skipped. Exits with status 1 if a guarantee is violated or a trial fails.
 """
 
 from __future__ import annotations
@@ -35,14 +35,14 @@ from faults.trials import attempt, count, play
 from faults.verdicts import evaluate, oldest_read
 
 SETTLE = 1.0
-# What a lab may need to be well before a campaign, and its Valkey primaries to be spread again.
+# Seconds to wait for the lab to become healthy or for its Valkey primaries to be rebalanced.
 READY = 180.0
 UNITS = ("etcd", "patroni", "haproxy", "pgbouncer", "keepalived", "valkey-server@*", "valkey-respread")
 
 
 @dataclass
 class Outcome:
-    """What a campaign found. plain: acknowledged Valkey writes without WAIT that are gone, None if unknown."""
+    """A campaign's results. `plain` counts lost Valkey writes that were acknowledged without WAIT (None if unknown)."""
 
     trials: list[Trial]
     violations: list[Violation]
@@ -51,7 +51,7 @@ class Outcome:
 
     @property
     def failures(self) -> list[Trial]:
-        """Trials that did not happen or did not come back."""
+        """Trials in which injection, failover, repair or recovery failed."""
         return [trial for trial in self.trials if trial.problem]
 
     @property
@@ -75,7 +75,7 @@ def prepare(lab: Lab) -> None:
 
 
 def keep_logs(lab: Lab, folder: Path, since: float) -> None:
-    """Keep what every service of every host said since the campaign began."""
+    """Save each host's service logs since the start of the campaign."""
     age = int(time.monotonic() - since) + 5
     units = " ".join(f"--unit '{unit}'" for unit in UNITS)
     for machine in lab.machines.values():
@@ -84,7 +84,7 @@ def keep_logs(lab: Lab, folder: Path, since: float) -> None:
 
 
 def keep(lab: Lab, folder: Path, outcome: Outcome, since: float) -> None:
-    """Keep the history and the logs of all services."""
+    """Save the history and the service logs."""
     folder.mkdir(parents=True, exist_ok=True)
     outcome.history.save(folder / "history.jsonl")
     keep_logs(lab, folder, since)
@@ -92,7 +92,7 @@ def keep(lab: Lab, folder: Path, outcome: Outcome, since: float) -> None:
 
 
 def fixed(lab: Lab, faults: Sequence[Fault], folder: Path) -> int:
-    """Run faults one after the other and write the report. Returns the number of broken promises and failures."""
+    """Run faults sequentially, write the report, and return the number of violations and failed trials."""
     folder.mkdir(parents=True, exist_ok=True)
     history: History = History()
     trials: list[Trial] = []
@@ -122,13 +122,13 @@ def fixed(lab: Lab, faults: Sequence[Fault], folder: Path) -> int:
     _add_figures(lab, folder, outcome)
     if outcome.violations or outcome.failures:
         keep(lab, folder, outcome, begin)
-        # Last, as the end of a log is what people read, and all that some systems keep.
+        # Print this last, because some CI systems keep only the tail of the log.
         print(report.reasons(trials, violations), file=sys.stderr)
     return len(outcome.violations) + len(outcome.failures)
 
 
 def _spread(lab: Lab) -> None:
-    """Wait until no host has most of Valkey's primaries; continue where that takes too long: it is no promise."""
+    """Wait until no host runs a majority of the Valkey primaries. Rebalancing is best effort, so continue on timeout."""
     try:
         lab.await_health(READY)
     except LabError as error:
@@ -186,11 +186,11 @@ def _write_report(folder: Path, outcome: Outcome, seconds: float, left: Sequence
     print(text, flush=True)
 
 
-# Schedules by chance
+# Random schedules
 
 
 def revision() -> str:
-    """Return which version of the collection the lab is tested with."""
+    """Return the Git revision under test."""
     done = subprocess.run(
         ["git", "describe", "--always", "--dirty"], cwd=ROOT, capture_output=True, text=True, check=False
     )
@@ -198,7 +198,7 @@ def revision() -> str:
 
 
 def seeded(lab: Lab, seeds: Sequence[int], faults: Sequence[Fault], folder: Path) -> int:
-    """Run the schedule of each seed that has no result yet and add it to the results. Returns how many failed."""
+    """Run and record the schedule for each seed that has no result yet. Return the number of failed schedules."""
     folder.mkdir(parents=True, exist_ok=True)
     results = folder / "results.jsonl"
     done = {record["seed"] for record in report.records(results)}
@@ -231,7 +231,7 @@ def seeded(lab: Lab, seeds: Sequence[int], faults: Sequence[Fault], folder: Path
 
 
 def one_schedule(lab: Lab, steps: Sequence[schedule.Step]) -> Outcome:
-    """Run one schedule under clients of its own."""
+    """Run one schedule with fresh clients and test data."""
     history = History()
     prepare(lab)
     with Clients(lab, history):
@@ -244,11 +244,11 @@ def one_schedule(lab: Lab, steps: Sequence[schedule.Step]) -> Outcome:
     return Outcome(trials, violations, plain, history)
 
 
-# The command
+# Command line
 
 
 def chosen(options: argparse.Namespace) -> list[Fault]:
-    """Return the faults that are meant, in order."""
+    """Return the selected faults in catalog order."""
     found = [fault for fault in FAULTS if not options.only or any(word in fault.name for word in options.only)]
     if not found:
         raise SystemExit(
@@ -258,7 +258,7 @@ def chosen(options: argparse.Namespace) -> list[Fault]:
 
 
 def seeds_of(words: str) -> list[int]:
-    """Return the numbers of `7` or `1-100`."""
+    """Parse a seed (`7`) or a range of seeds (`1-100`)."""
     first, dash, last = words.partition("-")
     try:
         return list(range(int(first), int(last if dash else first) + 1))

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The faults by name: how each strikes, how long it lasts, and what may follow from it."""
+"""The fault catalog: each fault's injection method, duration and expected effects."""
 
 from __future__ import annotations
 
@@ -13,19 +13,20 @@ from faults import operations as o
 from faults.breakage import Wound
 from faults.lab import Lab
 
-# What a primary writes to, and what only its tables are in.
+# Target directories for the full-disk faults.
 POSTGRESQL_WAL = "/var/lib/postgresql/*/*/pg_wal"
 POSTGRESQL_TABLES = "/var/lib/postgresql/*/*/base"
 ETCD_DATA = "/var/lib/etcd/*"
-# A Patroni that sleeps too long shows when its lease (ttl, 20 s) has run out.
+# If a clock step makes Patroni oversleep, this is only visible once the leader lock expires (ttl, 20 s).
 CLOCK_HOLD = 25.0
 
 
 class Until(Enum):
-    """What ends a fault early.
+    """The condition that ends a fault early.
 
-    SERVED: clients of PostgreSQL write again by every way. MOVED: another server took over, then that. KEYS: clients of
-    Valkey write to every shard again.
+    SERVED: PostgreSQL writes succeed on every read-write route.
+    MOVED: another server has been promoted, and writes have since resumed as for SERVED.
+    KEYS: Valkey writes succeed on every shard.
     """
 
     TIME = "time"
@@ -296,14 +297,14 @@ POWER_LOSS = Fault("power loss", "all hosts at once, cold start", b.power_loss, 
 
 
 def _interleaved(crowding: Sequence[Fault], calm: Sequence[Fault]) -> list[Fault]:
-    """Put faults that take a host apart: while Valkey's primaries are spread again, others can have their turn."""
+    """Space out the host-level faults so that other faults can run while the Valkey primaries are rebalanced."""
     ratio = len(calm) / max(1, len(crowding))
     placed = [((n + 0.5) * ratio, fault) for n, fault in enumerate(crowding)] + list(enumerate(calm))
     return [fault for _place, fault in sorted(placed, key=lambda pair: pair[0])]
 
 
 _EVERY = [*PROCESSES, *HOSTS, *NETWORKS, *STORES, *TWO, *WORK]
-# The last one ends what the others left.
+# The power loss runs last to clear any state left by the other faults.
 FAULTS = [*_interleaved([f for f in _EVERY if f.crowding], [f for f in _EVERY if not f.crowding]), POWER_LOSS]
 
 NOT_RUN = {

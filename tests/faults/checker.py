@@ -15,7 +15,7 @@ from faults.history import Operation, Outcome, Probe
 
 @dataclass(frozen=True, slots=True)
 class Violation:
-    """A broken promise. kind: `lost`, `phantom`, `duplicated`, `reordered`, `sum`, `stale`, `two writers`, …"""
+    """A violated guarantee. kind: `lost`, `phantom`, `duplicated`, `reordered`, `sum`, `stale`, `two writers`, etc."""
 
     kind: str
     workload: str
@@ -32,14 +32,14 @@ class Outage:
 
     @property
     def seconds(self) -> float:
-        """How long it was."""
+        """The duration of the outage."""
         return self.end - self.start
 
 
 def check_set(writes: Iterable[Operation], final: Iterable[Any], workload: str = "set") -> list[Violation]:
-    """Compare a set that clients added unique values to with what is in it at the end.
+    """Check a set's final contents against the unique values that clients added.
 
-    Acknowledged values have to be there; values that certainly failed or were never written may not.
+    Acknowledged values must be present. Values that definitely failed or were never written must be absent.
     """
     found = set(final)
     outcomes = {write.value: write.outcome for write in writes}
@@ -58,7 +58,7 @@ def check_set(writes: Iterable[Operation], final: Iterable[Any], workload: str =
 
 
 def check_counters(writes: Iterable[Operation], final: Mapping[str, int], workload: str = "counter") -> list[Violation]:
-    """Compare counters with the increments: at least the acknowledged ones, at most those and the unknown ones."""
+    """Check that each counter includes all acknowledged increments, plus at most those with an unknown outcome."""
     least: Counter[str] = Counter()
     most: Counter[str] = Counter()
     for write in writes:
@@ -79,7 +79,7 @@ def check_counters(writes: Iterable[Operation], final: Mapping[str, int], worklo
 
 
 def check_sums(reads: Iterable[Operation], total: int, workload: str = "bank") -> list[Violation]:
-    """Check that every acknowledged read of all accounts, on whatever server, saw the same total."""
+    """Check that every successful read of the total balance returned the expected value."""
     return [
         Violation("sum", workload, f"{read.client} read {read.seen} instead of {total} by {read.route}")
         for read in reads
@@ -90,9 +90,8 @@ def check_sums(reads: Iterable[Operation], total: int, workload: str = "bank") -
 def check_lists(operations: Sequence[Operation], final: Mapping[str, Sequence[Any]]) -> list[Violation]:
     """Check lists that clients append unique values to.
 
-    In the final lists: every acknowledged value once, none that failed, those of one client in the order of its
-    appends. Every list that was read has to be the beginning of the final list: whoever saw another order, or a value
-    that is gone, saw a history that did not happen (the dependency cycles that Elle looks for show as such reads).
+    The final lists must contain each acknowledged value exactly once, preserve each client's append order, and exclude failed writes.
+    Every read must be a prefix of the final list. Otherwise, the client saw reordered values or a write that was later lost.
     """
     violations = []
     for key in sorted({operation.key for operation in operations} | set(final)):
@@ -104,7 +103,7 @@ def check_lists(operations: Sequence[Operation], final: Mapping[str, Sequence[An
 
 
 def repeated(workload: str, whole: Sequence[Any]) -> list[Violation]:
-    """Find values that a list has more than once."""
+    """Find duplicate values in a list."""
     return [
         Violation("duplicated", workload, f"{value} is there {count} times")
         for value, count in Counter(whole).items()
@@ -113,7 +112,7 @@ def repeated(workload: str, whole: Sequence[Any]) -> list[Violation]:
 
 
 def _out_of_order(key: str, operations: Iterable[Operation], whole: Sequence[Any]) -> list[Violation]:
-    """Find appends of one client that stand before one that the client had begun and ended earlier."""
+    """Find acknowledged appends that appear before an earlier append from the same client."""
     place = {value: index for index, value in enumerate(whole)}
     by_client: dict[str, list[Operation]] = defaultdict(list)
     for operation in operations:
@@ -140,9 +139,9 @@ def _no_prefix(key: str, operations: Iterable[Operation], whole: Sequence[Any]) 
 
 
 def staleness(writes: Iterable[Operation], reads: Iterable[Operation]) -> list[tuple[Operation, float]]:
-    """Return how old the oldest acknowledged write was that each read missed, in seconds; 0 for a fresh read.
+    """Pair each read with the age in seconds of the oldest acknowledged write that it missed (0 if none).
 
-    Writers number their values 1, 2, …; a read sees the highest number of each client, as a mapping.
+    Writers number their values sequentially. Each read returns a mapping from client to highest number.
     """
     ends: dict[str, list[float]] = defaultdict(list)
     numbers: dict[str, list[int]] = defaultdict(list)
@@ -201,10 +200,9 @@ def check_writers(probes: Iterable[Probe]) -> list[Violation]:
 
 
 def check_acknowledgers(writes: Iterable[Operation], apart: float = 1.5) -> list[Violation]:
-    """Find two servers that acknowledged writes at one time; seen is the server of a write.
+    """Detect two servers acknowledging writes concurrently. `seen` identifies the server that handled a write.
 
-    One server, then another, then the first again, each write begun after the one before it ended, all within less
-    time than a change of the primary and back can take (apart, in seconds).
+    The pattern is three non-overlapping writes on servers A, B and A within `apart` seconds, too fast for a failover and failback.
     """
     ordered = sorted((w for w in writes if w.acknowledged and w.seen), key=lambda w: w.end)
     last: dict[str, Operation] = {}
@@ -222,7 +220,7 @@ def check_acknowledgers(writes: Iterable[Operation], apart: float = 1.5) -> list
 
 
 def check_read_only(operations: Iterable[Operation]) -> list[Violation]:
-    """Find writers that a way to the primary led to a server which took no writes (SQLSTATE 25006)."""
+    """Find writes that were routed to a read-only server (SQLSTATE 25006)."""
     return [
         Violation("read-only", o.workload, f"{o.client} was refused by a read-only server at {o.end:.2f} ({o.route})")
         for o in operations
@@ -231,15 +229,15 @@ def check_read_only(operations: Iterable[Operation]) -> list[Violation]:
 
 
 def states(operations: Iterable[Operation]) -> Counter[str]:
-    """Count every error that clients of PostgreSQL and Valkey saw by SQLSTATE, `none` where no server said one."""
+    """Count PostgreSQL and Valkey client errors by SQLSTATE, using `none` for errors without one."""
     return Counter(o.state or "none" for o in operations if o.problem or o.state)
 
 
 def served(operations: Sequence[Operation], parts: Iterable[str], since: float) -> bool:
-    """Return whether a write that began after since was acknowledged by each of the parts (see part_of)."""
+    """Return whether every route or shard in `parts` (see part_of) acknowledged a write that started after `since`."""
     missing = set(parts)
     for operation in reversed(operations):
-        # Clients record at the end of an operation, so those further back ended even earlier.
+        # Operations are recorded on completion, so the remaining ones ended even earlier.
         if not missing or operation.end < since:
             break
         if operation.acknowledged and operation.kind == "write" and operation.start > since:
@@ -253,7 +251,7 @@ def part_of(operation: Operation) -> str:
 
 
 def taken_over(probes: Sequence[Probe], target: str, since: float) -> float | None:
-    """Return when, after since, a server that is not named in target was first seen taking writes; None if not yet."""
+    """Return the first time after `since` that a probe found a writable server outside `target`, or None."""
     found = None
     for probe in reversed(probes):
         if probe.end < since - 5.0:
@@ -264,7 +262,7 @@ def taken_over(probes: Sequence[Probe], target: str, since: float) -> float | No
 
 
 def outages(operations: Iterable[Operation], threshold: float = 1.0) -> list[Outage]:
-    """Return the times without any acknowledged operation, longer than threshold seconds, for each route."""
+    """Return each route's intervals of more than `threshold` seconds without an acknowledged operation."""
     ends: dict[str, list[float]] = defaultdict(list)
     for operation in operations:
         if operation.acknowledged:
@@ -278,10 +276,7 @@ def outages(operations: Iterable[Operation], threshold: float = 1.0) -> list[Out
 
 
 def longest_gap(operations: Iterable[Operation], start: float, end: float) -> float:
-    """Return the longest time between two acknowledged operations that overlaps the window from start to end.
-
-    That of the part which was away longest, where there are several.
-    """
+    """Return the longest gap between acknowledgments that overlaps the window, on the worst-affected route or shard."""
     parts: dict[str, list[float]] = defaultdict(list)
     for operation in operations:
         if operation.acknowledged:

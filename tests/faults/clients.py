@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""All clients and all looks at the servers, in the background of a block."""
+"""Run the workload clients and server probes in the background."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from faults.lab import Lab
 
 
 class Clients:
-    """All clients, in the background of a block."""
+    """A context manager that runs all clients and probes in background threads."""
 
     def __init__(self, lab: Lab, history: History) -> None:
         self._lab = lab
@@ -41,7 +41,7 @@ class Clients:
             raise self._problem
 
     def _run(self) -> None:
-        # It tells of every transaction that a lost connection ended; the history has them all.
+        # psycopg warns about every transaction aborted by a lost connection. The history already records them.
         logging.getLogger("psycopg").setLevel(logging.ERROR)
         try:
             asyncio.run(self._clients())

@@ -1,10 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Whether transactions that read one list and append to another could have happened one after the other. Pure.
+"""Check list-append transactions for strict serializability. No I/O.
 
-The order of a list's versions is the order of its values, so who wrote, read and overwrote which version is known, as in
-Elle's list-append histories. A transaction depends on the one whose version it read or followed; one whose version was
-overwritten comes before the one that did it; one that was acknowledged comes before all that began later. A cycle of these
-is a history that no order explains: not strictly serializable.
+As in Elle's list-append workload, the order of a list's values gives its version order. The dependency graph has write-write,
+write-read and read-write edges, plus real-time edges from each acknowledged transaction to those that started later.
+A cycle means that the history is not strictly serializable.
 """
 
 from __future__ import annotations
@@ -24,9 +23,9 @@ Graph = dict[int, set[int]]
 def check_transactions(
     operations: Iterable[Operation], final: Mapping[str, Sequence[Any]], workload: str = "transactions"
 ) -> list[Violation]:
-    """Check transactions; value of each: (key, value) that it appended, seen: {key: list} that it read before.
+    """Check transactions, where `value` is the appended (key, value) pair and `seen` is the {key: list} read beforehand.
 
-    Values are unique. A transaction without an answer counts where its value is in the final lists.
+    Values are unique. A transaction with an unknown outcome counts as committed if its value is in the final lists.
     """
     every = list(operations)
     found = {value for items in final.values() for value in items}
@@ -40,7 +39,7 @@ def check_transactions(
         for key, seen in (o.seen or {}).items()
         if list(seen) != list(final.get(key, ()))[: len(seen)]
     ]
-    # Where a list itself is wrong its order explains nothing.
+    # Cycle detection is only meaningful if the lists themselves are consistent.
     return violations or _cycles(happened, final, workload)
 
 
@@ -61,7 +60,7 @@ def _cycles(happened: Sequence[Operation], final: Mapping[str, Sequence[Any]], w
 
 
 def _dependencies(happened: Sequence[Operation], final: Mapping[str, Sequence[Any]]) -> Graph:
-    """Return who has to come before whom by what was written, read and overwritten."""
+    """Build the graph of write-write, write-read and read-write dependencies."""
     graph: Graph = defaultdict(set)
     writer = {operation.value: number for number, operation in enumerate(happened)}
 
@@ -98,7 +97,7 @@ def _add_real_time(graph: Graph, happened: Sequence[Operation]) -> None:
 
 
 def knots(graph: Mapping[int, Iterable[int]]) -> list[list[int]]:
-    """Return the strongly connected components of more than one node (Tarjan's way, without recursion)."""
+    """Return the strongly connected components with more than one node (iterative Tarjan's algorithm)."""
     index: dict[int, int] = {}
     low: dict[int, int] = {}
     stack: list[int] = []

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What hosts say of themselves in one look, and the first thing in it that is not as it should be. Pure."""
+"""Parse host status snapshots and find the first health problem. No I/O."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from typing import Any
 
 @dataclass(frozen=True, slots=True)
 class Instance:
-    """One Valkey instance. role: as INFO calls it, empty where it does not answer."""
+    """A Valkey instance. `role` comes from INFO and is empty if the instance does not respond."""
 
     port: int
     role: str = ""
@@ -22,7 +22,7 @@ class Instance:
 
 @dataclass(frozen=True, slots=True)
 class Look:
-    """One host at one moment. etcd: None where it was not asked. postgresql: what its server says, empty where it does not answer."""
+    """A host's status snapshot. `etcd` is None if not checked, and `postgresql` is empty if the server does not respond."""
 
     etcd: bool | None = None
     postgresql: Mapping[str, Any] = field(default_factory=dict)
@@ -32,7 +32,7 @@ class Look:
 
 
 def parse(text: str) -> Look:
-    """Return a look out of lines `WORD REST` as LOOK (lab.py) prints them."""
+    """Parse the `KEY VALUE` lines printed by lab.WORK_QUERY."""
     facts: dict[str, str] = {}
     instances = []
     for line in text.splitlines():
@@ -64,9 +64,9 @@ def _instance(port: int, answers: str) -> Instance:
 
 
 def sickness(inspections: Mapping[str, Look | None], vip: str, spread: bool = True) -> str:
-    """Return the first thing that is not as it should be, an empty text if everything serves with full redundancy.
+    """Return the first health problem, or an empty string if all services are up and fully redundant.
 
-    A host without a look is one that cannot be asked. spread: whether a host with most of Valkey's primaries is sick.
+    None marks an unreachable host. With `spread`, a host that runs a majority of the Valkey primaries also counts as a problem.
     """
     absent = [name for name, inspect in inspections.items() if inspect is None]
     if absent:
@@ -116,7 +116,7 @@ def _valkey(inspections: Mapping[str, Look]) -> str:
 
 
 def crowded(inspections: Mapping[str, Look]) -> str:
-    """Say which host has most of Valkey's primaries: its loss would stop the cluster until they are spread again."""
+    """Report any host that runs a majority of the Valkey primaries, because losing it would take the cluster down."""
     counts = {name: sum(i.role == "master" for i in inspect.instances) for name, inspect in inspections.items()}
     most = [name for name, count in counts.items() if 2 * count > sum(counts.values())]
     return f"{most[0]} has most of Valkey's primaries" if most else ""

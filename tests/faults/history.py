@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What clients did: every operation with its start, end and outcome. No I/O but the file of a history."""
+"""The history of client operations, with their start times, end times and outcomes."""
 
 from __future__ import annotations
 
@@ -12,9 +12,9 @@ from typing import Any
 
 
 class Outcome(StrEnum):
-    """What a client knows of an operation afterwards.
+    """The outcome of an operation from the client's perspective.
 
-    ACKNOWLEDGED: it was done. FAILED: it was certainly not done. UNKNOWN: no answer, or one that leaves it open.
+    ACKNOWLEDGED: applied. FAILED: definitely not applied. UNKNOWN: no response, or an ambiguous one.
     """
 
     ACKNOWLEDGED = "acknowledged"
@@ -24,13 +24,17 @@ class Outcome(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Operation:
-    """One operation of one client.
+    """A single client operation.
 
-    workload: what is checked (`set`, `bank`, …). route: the way to the server (`pool`, `balancers`, …).
-    kind: `write` or `read`. key and value: what was written, in words of the workload. seen: what was read.
-    start and end: seconds of this machine's monotonic clock. problem: the error, empty if there was none or only one that
-    serializable transactions are made for. state: its SQLSTATE as the server said it, empty where no server did.
-    shard: the part of Valkey's cluster that the key is in, as it was formed; -1 for others.
+    workload: `set`, `bank`, etc.
+    route: the connection path (`pool`, `balancers`, etc.).
+    kind: `write` or `read`.
+    key, value: the data written, in a workload-specific format.
+    start, end: local monotonic times in seconds.
+    seen: the data returned.
+    problem: the error message. Empty on success and for serialization failures, which are expected.
+    shard: the key's Valkey shard under the initial slot assignment, or -1 for PostgreSQL.
+    state: the SQLSTATE, if the server returned one.
     """
 
     client: str
@@ -49,13 +53,13 @@ class Operation:
 
     @property
     def acknowledged(self) -> bool:
-        """Whether the client was told that it was done."""
+        """Whether the server acknowledged the operation."""
         return self.outcome is Outcome.ACKNOWLEDGED
 
 
 @dataclass(frozen=True, slots=True)
 class Probe:
-    """One look at one PostgreSQL server: whether it would have taken a write. timeline: its own, 0 if unknown."""
+    """A check of whether a PostgreSQL server is writable. `timeline` is 0 if unknown."""
 
     node: str
     start: float
@@ -66,7 +70,7 @@ class Probe:
 
 @dataclass(frozen=True, slots=True)
 class Event:
-    """Something that the campaign did or saw: `strike`, `heal`, `healthy`, of a fault at a host."""
+    """A fault's injection (`strike`), removal (`heal`) or completed recovery (`healthy`)."""
 
     at: float
     kind: str
@@ -75,7 +79,7 @@ class Event:
 
 
 class History:
-    """All that happened in a campaign. Lists only grow, so clients of several threads may add."""
+    """A campaign's operations, probes and events. The lists are append-only, so threads can share them."""
 
     def __init__(self) -> None:
         self.operations: list[Operation] = []
@@ -83,11 +87,11 @@ class History:
         self.events: list[Event] = []
 
     def of(self, workload: str, kind: str = "") -> list[Operation]:
-        """Return the operations of a workload, of one kind or of all."""
+        """Return a workload's operations, optionally filtered by kind."""
         return [o for o in self.operations if o.workload == workload and kind in ("", o.kind)]
 
     def save(self, path: Path) -> None:
-        """Write everything as one JSON object a line."""
+        """Save the history as JSON Lines."""
         with path.open("w", encoding="utf-8") as file:
             file.writelines(self._lines())
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The lab as the campaign sees it: hosts that can be broken, who leads what, and when everything is well again."""
+"""Access to the lab for fault tests: remote commands, role discovery and health checks."""
 
 from __future__ import annotations
 
@@ -20,14 +20,14 @@ from faults.health import Look
 Answer = TypeVar("Answer")
 ROOT = Path(__file__).resolve().parents[2]
 TLS = "/etc/ssl/holdfast"
-# Debian's `psql` is a Perl program that takes longer than the question.
+# Bypass Debian's Perl wrapper for psql, which takes longer to start than the query takes to run.
 PSQL = "/usr/lib/postgresql/*/bin/psql -h /var/run/postgresql -XAtq -U postgres"
 # Without quorum commit (Patroni 3.0), the replicas besides the synchronous one are `async`.
 STATE_QUERY = (
     "select json_build_object('primary', not pg_is_in_recovery(), 'standbys', (select count(*) from pg_stat_replication"
     " where state = 'streaming' and (sync_state = 'quorum' or 'sync' in (select sync_state from pg_stat_replication))))"
 )
-# One shell for all that a host can say: starting one costs more than the questions.
+# Run all of a host's checks in one shell, because starting it costs more than the checks do.
 WORK_QUERY = """
 tls="--cacert {tls}/ca.crt --cert {tls}/valkey.pem --key {tls}/valkey.pem"
 export ETCDCTL_API=3
@@ -48,11 +48,11 @@ done
 
 
 class LabError(Exception):
-    """The lab is not as the campaign needs it."""
+    """A lab command failed, or the lab is not in the required state."""
 
 
 def run(*words: str | Path, timeout: float = 60, secrets: Mapping[str, str] | None = None) -> str:
-    """Run a command here, with secrets in its environment, and return what it wrote. Raises LabError."""
+    """Run a local command with secrets in its environment and return its stdout. Raises LabError."""
     environment = {**os.environ, **(secrets or {})}
     try:
         done = subprocess.run(words, capture_output=True, text=True, timeout=timeout, env=environment, check=False)
@@ -65,7 +65,7 @@ def run(*words: str | Path, timeout: float = 60, secrets: Mapping[str, str] | No
 
 @dataclass(frozen=True)
 class Machine:
-    """One host of the lab. container: its name on the engine."""
+    """A lab host. `container` is its Docker container name."""
 
     name: str
     container: str
@@ -78,7 +78,7 @@ class Machine:
         return run(*command, timeout=timeout, secrets=secrets).strip()
 
     def answers(self, script: str, timeout: float = 10, secrets: Mapping[str, str] | None = None) -> str:
-        """Run a shell script; return an empty text where that fails, as on a host that is down."""
+        """Run a shell script and return its output, or an empty string on failure (for example, if the host is down)."""
         try:
             return self.shell(script, timeout, secrets)
         except LabError:
@@ -86,25 +86,25 @@ class Machine:
 
     @property
     def state(self) -> str:
-        """What the engine says: running, paused, exited."""
+        """The container status: running, paused or exited."""
         return run("docker", "inspect", "--format", "{{.State.Status}}", self.container).strip()
 
     def network(self, *words: str) -> str:
-        """Run a command of this machine in the network of the host, even when the host is cut off."""
+        """Run a local command in the host's network namespace. This works even if the host is partitioned."""
         process = run("docker", "inspect", "--format", "{{.State.Pid}}", self.container).strip()
         return run("nsenter", "--target", process, "--net", *words)
 
     def main_process(self, unit: str) -> int:
-        """Return the main process of a unit; 0 if it does not run."""
+        """Return a unit's main PID, or 0 if it is not running."""
         return int(self.answers(f"systemctl show --property MainPID --value {unit}") or 0)
 
     def postmaster(self) -> int:
-        """Return the postmaster; 0 if none runs."""
+        """Return the postmaster's PID, or 0 if it is not running."""
         return int(self.answers('p=$(head -1 /var/lib/postgresql/*/*/postmaster.pid); kill -0 "$p"; echo "$p"') or 0)
 
 
 class Lab:
-    """The lab of HOLDFAST_LAB, which must stand."""
+    """A running lab, selected by HOLDFAST_LAB by default."""
 
     def __init__(self, name: str = "", folder: Path | None = None) -> None:
         self.name = name or os.environ.get("HOLDFAST_LAB") or "holdfast"
@@ -124,13 +124,13 @@ class Lab:
 
     @cached_property
     def clients(self) -> str:
-        """The address from which clients on this machine come."""
+        """The source IP address of local clients."""
         route = run("ip", "-4", "-json", "route", "get", next(iter(self.machines.values())).address)
         return str(json.loads(route)[0]["prefsrc"])
 
     @cached_property
     def environment(self) -> dict[str, str]:
-        """What connection.env tells clients."""
+        """The client settings from connection.env."""
         lines = (self.folder / "connection.env").read_text(encoding="utf-8").splitlines()
         return dict(line.split("=", 1) for line in lines if "=" in line and not line.startswith("#"))
 
@@ -139,21 +139,21 @@ class Lab:
         return (self.folder / "secrets" / name).read_text(encoding="utf-8").strip()
 
     def certificates(self) -> dict[str, str]:
-        """Return paths of the application's certificate: ca, certificate, key."""
+        """Return the paths of the application's TLS files: ca, certificate and key."""
         words = self.environment
         return {"ca": words["PGSSLROOTCERT"], "certificate": words["PGSSLCERT"], "key": words["PGSSLKEY"]}
 
     def others(self, machine: Machine) -> list[Machine]:
-        """Return all hosts but one."""
+        """Return all hosts except the given one."""
         return [other for other in self.machines.values() if other != machine]
 
     def ask_all(self, question: Callable[[Machine], Answer]) -> dict[str, Answer]:
-        """Ask all hosts at once."""
+        """Query all hosts in parallel."""
         with ThreadPoolExecutor(len(self.machines)) as pool:
             return dict(zip(self.machines, pool.map(question, self.machines.values()), strict=True))
 
     def primary(self) -> Machine:
-        """Return the host whose PostgreSQL takes writes."""
+        """Return the host of the PostgreSQL primary."""
         found = [name for name, state in self.ask_all(self._database).items() if state.get("primary")]
         if len(found) != 1:
             raise LabError(f"{len(found)} primaries: {', '.join(found) or 'none'}")
@@ -176,7 +176,7 @@ class Lab:
 
     @cached_property
     def secrets(self) -> dict[str, str]:
-        """What etcdctl and valkey-cli find in their environment to be administrators."""
+        """Environment variables with admin credentials for etcdctl and valkey-cli."""
         valkey = self.secret("valkey_admin")
         return {
             "ETCDCTL_USER": f"root:{self.secret('etcd_root')}",
@@ -185,7 +185,7 @@ class Lab:
         }
 
     def etcdctl(self, machine: Machine, command: str) -> str:
-        """Run etcdctl as root's user on a host."""
+        """Run etcdctl on a host as etcd's root user."""
         certificate = f"{TLS}/etcd-client.pem"
         return machine.shell(
             f"export ETCDCTL_API=3; etcdctl --command-timeout=10s --endpoints=https://127.0.0.1:2379"
@@ -194,7 +194,7 @@ class Lab:
         )
 
     def etcd_leader(self) -> Machine:
-        """Return the host whose etcd member leads."""
+        """Return the host of the etcd leader."""
         leading = [name for name, leads in self.ask_all(self._leads_etcd).items() if leads]
         if len(leading) != 1:
             raise LabError(f"{len(leading)} members say that they lead etcd")
@@ -208,7 +208,7 @@ class Lab:
         return bool(status["Status"]["leader"] == status["Status"]["header"]["member_id"])
 
     def valkey_command(self, words: str) -> str:
-        """Return the shell's command that runs valkey-cli; as the administrator where secrets are in its environment."""
+        """Build a valkey-cli command line for the admin user. It needs `secrets` in its environment."""
         return (
             f"valkey-cli --no-auth-warning --user admin --tls --cacert {TLS}/ca.crt --cert {TLS}/valkey.pem"
             f" --key {TLS}/valkey.pem {words}"
@@ -225,7 +225,7 @@ class Lab:
         return sorted(int(word) for word in text.split() if word.isdigit())
 
     def valkey_role(self, role: str) -> tuple[Machine, int]:
-        """Return one instance with a role, `master` or `slave` as INFO calls them."""
+        """Return the host and port of an instance with the given INFO role (`master` or `slave`)."""
         for machine in self.machines.values():
             for port in self.valkey_ports(machine):
                 if f"role:{role}" in self.valkey(machine, port, "INFO replication"):
@@ -233,7 +233,7 @@ class Lab:
         raise LabError(f"no Valkey instance is {role}")
 
     def versions(self) -> str:
-        """Return what runs on the hosts, as Debian's packages."""
+        """Return the installed Debian package versions."""
         machine = next(iter(self.machines.values()))
         packages = "'postgresql-1[0-9]' patroni etcd-server haproxy pgbouncer valkey-server"
         listed = machine.shell(
@@ -242,7 +242,7 @@ class Lab:
         return ", ".join(line for line in listed.splitlines() if len(line.split()) == 2)
 
     def inspect(self, machine: Machine, etcd: bool = True) -> Look | None:
-        """Ask a host for all it can say, of etcd only where that is asked for; None if it cannot be asked."""
+        """Gather a host's status, optionally including etcd health. Return None if the host is unreachable."""
         script = WORK_QUERY.format(tls=TLS, psql=PSQL, query=STATE_QUERY, address=machine.address)
         asked = {"ASK_ETCD": "yes" if etcd else ""}
         try:
@@ -251,9 +251,9 @@ class Lab:
             return None
 
     def sickness(self, spread: bool = True) -> str:
-        """Return the first thing that is not as it should be; an empty text if everything serves with full redundancy.
+        """Return the first health problem, or an empty string if all services are up and fully redundant.
 
-        etcd is asked when all else is well: every question costs it the hash of a password.
+        etcd is checked only when everything else is healthy, because each login requires an expensive password hash.
         """
         vip = self.environment["PGHOST"]
         try:
@@ -263,12 +263,12 @@ class Lab:
             return f"{type(error).__name__}: {error}"
 
     def await_health(self, seconds: float, spread: bool = True) -> float:
-        """Wait until nothing is sick. Returns the seconds that took. Raises LabError with what still is."""
+        """Wait until the lab is healthy and return the elapsed seconds. Raises LabError with the remaining problem on timeout."""
         return await_true(lambda: self.sickness(spread), seconds, pause=0.5)
 
 
 def await_true(problem: Callable[[], str], seconds: float, pause: float = 0.2) -> float:
-    """Wait until problem returns an empty text. Returns the seconds that took. Raises LabError with the last text."""
+    """Poll until `problem` returns an empty string, and return the elapsed seconds. Raises LabError with the last result on timeout."""
     start = asked = time.monotonic()
     while found := problem():
         if time.monotonic() - start > seconds:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Faults in the middle of an operator's work, or that need it: a switchover, a backup, slots that move, a rolling restart, lost data."""
+"""Faults that interrupt maintenance (switchover, backup, resharding, rolling restart) or need an operator to repair them (data loss)."""
 
 from __future__ import annotations
 
@@ -19,12 +19,12 @@ from faults.breakage import Wound
 from faults.lab import ROOT, Lab, LabError, Machine, await_true, run
 
 INVENTORY = "inventories/lab"
-# An operator's playbook on a busy machine.
+# The playbook timeout in seconds, allowing for a busy machine.
 PLAY_LIMIT = 400.0
 
 
 class Work:
-    """An operator's command in the background, in a process group of its own."""
+    """A maintenance command that runs in the background in its own process group."""
 
     def __init__(self, *words: str | Path, secrets: Mapping[str, str] | None = None) -> None:
         said, name = tempfile.mkstemp(prefix="holdfast-work-")
@@ -43,16 +43,16 @@ class Work:
 
     @property
     def runs(self) -> bool:
-        """Whether it is still under way."""
+        """Whether the command is still running."""
         return self._process.poll() is None
 
     @property
     def said(self) -> str:
-        """What it said so far."""
+        """The command's output so far."""
         return self._last_message.read_text(encoding="utf-8") if self._last_message.exists() else ""
 
     def await_moment(self, found: Callable[[], bool], what: str) -> None:
-        """Wait for a moment in it. Raises LabError when it ends before that."""
+        """Wait for a condition. Raises LabError on timeout or if the command exits first."""
 
         def problem() -> str:
             return "" if found() else f"{what} did not come"
@@ -64,12 +64,12 @@ class Work:
             time.sleep(0.05)
 
     def kill(self) -> None:
-        """Kill it with all that it started here."""
+        """Kill the command's local process group."""
         if self.runs:
             os.killpg(self._process.pid, signal.SIGKILL)
 
     def end(self) -> str:
-        """Wait for its end, kill it if that does not come; return what it said."""
+        """Wait for the command to exit, killing it on timeout, and return its output."""
         try:
             self._process.wait(PLAY_LIMIT)
         except subprocess.TimeoutExpired:
@@ -116,7 +116,7 @@ def switchover(victim: str) -> Callable[[Lab], Wound]:
 
 
 def planned_switchover(lab: Lab) -> Wound:
-    """Let another member lead, by the playbook; clients only wait."""
+    """Run switchover.yml without injecting a failure. Clients should see only a pause."""
     primary, candidate = lab.primary(), lab.replica()
     begun = time.monotonic()
     said = playbook("switchover", "--extra-vars", f"switchover_candidate={candidate.name}").end()
@@ -132,11 +132,11 @@ def _ended(work: Work) -> None:
 
 
 def backup(lab: Lab) -> Wound:
-    """Kill the primary's postmaster while pgBackRest makes a full backup; afterwards a backup has to succeed."""
+    """Kill the primary's postmaster during a full pgBackRest backup. The next backup must succeed."""
     command = ["docker", "exec", backup_host(lab), "runuser", "-u", "postgres", "--", "pgbackrest", "--stanza=lab"]
     command += ["--type=full", "--log-level-console=info", "backup"]
     work = Work(*command)
-    # The next thing that it does is to copy. Where nobody writes, the segment is no prior one.
+    # pgBackRest logs this just before it starts copying. On an idle cluster, the message omits "prior".
     work.await_moment(lambda: bool(re.search("check archive for (prior )?segment ", work.said)), "the copying")
     wound = breakage.postmaster("KILL")(lab)
     under_way, begun = work.runs, time.monotonic()
@@ -162,7 +162,7 @@ def reshard(lab: Lab) -> Wound:
     machine, port = lab.valkey_role("master")
     weight = f"1 if inventory_hostname == '{machine.name}' else 3"
     instances = ", ".join(f"{{'port': {one}, 'weight': {weight}}}" for one in lab.valkey_ports(machine))
-    # Slowly: the few keys of the workload would be somewhere else before anybody strikes.
+    # Throttle the migration, or the workload's few keys would all move before the fault is injected.
     desired = {
         "valkey_instances": f"{{{{ [{instances}] }}}}",
         "valkey_migration": "keys",
@@ -187,7 +187,7 @@ def reshard(lab: Lab) -> Wound:
 
 
 def rolling_restart(lab: Lab) -> Wound:
-    """Let site.yml restart all Valkey servers one after the other, and kill a host when the first one is done."""
+    """Start a rolling Valkey restart with site.yml, and kill another host once the first server has restarted."""
     first = {
         (machine.name, port): machine.main_process(f"valkey-server@{port}")
         for machine in lab.machines.values()
@@ -221,7 +221,7 @@ def rolling_restart(lab: Lab) -> Wound:
 
 
 def rolling_update(lab: Lab) -> Wound:
-    """Let update.yml restart PostgreSQL for a setting and kill the primary when the first replica is done; the next run continues."""
+    """Kill the primary's postmaster once update.yml has restarted the first replica. A second run completes the rolling restart."""
     more = ("--tags", "patroni", "--extra-vars", json.dumps({"patroni_max_connections": 210}))
     less = ("--tags", "patroni")
     restart_only = ("--extra-vars", json.dumps({"update_packages": False}))
@@ -264,7 +264,7 @@ def etcd_data_lost(lab: Lab) -> Wound:
 
 
 def finish(name: str, *options: str) -> None:
-    """Run a playbook to its end, as an operator would again whose first run was interrupted. Raises LabError."""
+    """Run a playbook to completion. Raises LabError if it fails."""
     said = playbook(name, *options).end()
     if "failed=0" not in said or "fatal:" in said:
         raise LabError(f"{name}.yml {' '.join(options)} did not succeed: {said[-1500:]}")

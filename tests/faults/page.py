@@ -1,10 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Write docs/benchmarks/faults.md from the results of `make bench BENCH=failover` and `make faults`.
+"""Generate docs/benchmarks/faults.md from the results of `make bench BENCH=failover` and `make faults`.
 
     python -m faults.page
 
-Trials are kept in tests/faults/results, so that runs of several days and machines add up; the chapter about schedules by chance
-stays as it is where none were run since. Pure but for reading the results and writing them and the page.
+Trials accumulate in tests/faults/results across runs and machines. The random schedules section is preserved if it has no new results.
 """
 
 from __future__ import annotations
@@ -22,7 +21,7 @@ FIXED = ROOT / ".cache/faults/fixed/trials.jsonl"
 LONG = ROOT / ".cache/faults/long/results.jsonl"
 KEPT = ROOT / "tests/faults/results/trials.jsonl"
 PAGE = ROOT / "docs/benchmarks/faults.md"
-# What the page needs of a trial. Errors are counted by SQLSTATE since 2026-11-30.
+# The trial fields that the page uses. Trials before 2026-11-30 have no SQLSTATE counts.
 FIELDS = (
     "date",
     "revision",
@@ -38,8 +37,8 @@ FIELDS = (
     "states",
 )
 
-# autobase with its defaults on hosts of the same kind (Debian 13, three converged hosts, two cores, a writer through HAProxy
-# every 10 ms), each run in seconds.
+# Downtime per run, in seconds, for autobase with default settings on similar hosts
+# (Debian 13, three converged hosts, two cores, one write through HAProxy every 10 ms).
 AUTOBASE = {
     "postmaster killed": (15.1, 15.2, 15.3),
     "primary's host killed": (26.1, 35.6, 47.6),
@@ -134,7 +133,7 @@ def valkey(found: Sequence[Mapping[str, Any]]) -> str:
 
 
 def together(kept: Sequence[Mapping[str, Any]], fresh: Sequence[Mapping[str, Any]]) -> list[dict[str, Any]]:
-    """Return what is kept of trials, and what is fresh and not among them, by fault; runs of one in their order."""
+    """Merge saved and new trials, remove duplicates, and sort by fault while preserving run order."""
     found = {
         (one["fault"], one["date"], one["revision"], one["start"]): {
             field: one[field] for field in FIELDS if field in one
@@ -145,7 +144,7 @@ def together(kept: Sequence[Mapping[str, Any]], fresh: Sequence[Mapping[str, Any
 
 
 def page(figures: Sequence[Mapping[str, Any]], chance: str) -> str:
-    """Return the whole page; parts without results are left out. chance: the chapter about schedules."""
+    """Render the page, omitting sections without results. `chance` is the random schedules section."""
     parts = [HEAD]
     if figures:
         parts += [report.figures(figures), WAYS, valkey(figures)]
@@ -156,7 +155,7 @@ def page(figures: Sequence[Mapping[str, Any]], chance: str) -> str:
 
 
 def chance(schedules: Sequence[Mapping[str, Any]], old: str) -> str:
-    """Return the chapter about schedules by chance: of these, or that of the old page where there are none."""
+    """Render the random schedules section, or reuse it from the old page if there are no results."""
     if schedules:
         return f"{CHANCE}\n{report.summary(schedules)}"
     begin = old.find(CHANCE.splitlines()[0])
@@ -164,7 +163,7 @@ def chance(schedules: Sequence[Mapping[str, Any]], old: str) -> str:
 
 
 def main() -> None:
-    """Keep the trials and write the page."""
+    """Save the trials and write the page."""
     trials = together(report.records(KEPT), [*report.records(BENCH), *report.records(FIXED)])
     KEPT.parent.mkdir(exist_ok=True)
     KEPT.write_text("".join(json.dumps(one) + "\n" for one in trials), encoding="utf-8")

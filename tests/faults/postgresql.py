@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Clients of PostgreSQL that record all they do, and looks at its servers, until `over` is set."""
+"""PostgreSQL workload clients and server probes, which record their results until `over` is set."""
 
 from __future__ import annotations
 
@@ -19,11 +19,11 @@ from faults.lab import PSQL, Lab, Machine
 
 ACCOUNTS = 8
 BALANCE = 100
-# Keys of lists change with the time, so that lists stay short and clients meet on them.
+# List keys rotate over time, so that lists stay short and clients contend for the same ones.
 EPOCH = 20.0
 KEYS = 4
 PAUSE = 0.03
-# Longer than the longest promised failover: a client that hangs is an outage, not an error.
+# Long enough to outlast a failover, so that a blocked client counts as downtime rather than as an error.
 PATIENCE = 60.0
 CONNECT = 5
 PROBE_PAUSE = 0.1
@@ -31,8 +31,8 @@ PROBE_PATIENCE = 2.0
 # While a server is down, waiting for its socket costs much less than one `docker exec` after another.
 SESSION = f"for _try in $(seq 15); do [ -S /var/run/postgresql/.s.PGSQL.5432 ] && break; sleep 0.1; done; exec {PSQL}"
 
-# 25006 read-only transaction, 40P01 deadlock, 53100 disk full, 53300 no connection free: certainly nothing was done.
-# The client saw an error all the same: each is counted, and 25006 on a way to the primary is a broken promise (checker.check_read_only).
+# SQLSTATEs that rule out a commit: 25006 read-only transaction, 40P01 deadlock, 53100 disk full, 53300 too many connections.
+# They still count as client errors, and 25006 on a read-write route is a violation (see checker.check_read_only).
 NOT_DONE = ("25006", "40P01", "53100", "53300")
 
 PROBE = (
@@ -52,7 +52,7 @@ insert into fault_bank select n, {BALANCE} from generate_series(1, {ACCOUNTS}) n
 
 @dataclass(frozen=True)
 class Route:
-    """A way to the servers. name: as in the history. options: of the connection, in words of libpq."""
+    """A connection path, with its name in the history and its connection parameters."""
 
     name: str
     options: dict[str, Any]
@@ -88,7 +88,7 @@ def routes(lab: Lab) -> dict[str, Route]:
 
 
 class Client:
-    """One client with one connection, which it opens again when it is lost."""
+    """A single-connection client that reconnects automatically."""
 
     def __init__(self, name: str, workload: str, route: Route, history: History, over: asyncio.Event) -> None:
         self.name = name
@@ -99,7 +99,7 @@ class Client:
         self._connection: psycopg.AsyncConnection[Any] | None = None
 
     async def loop(self, turn: Callable[[int], Awaitable[None]]) -> None:
-        """Call turn with 1, 2, … until it is over."""
+        """Call `turn` with 1, 2, … until `over` is set."""
         number = 0
         while not self._over.is_set():
             number += 1
@@ -108,7 +108,7 @@ class Client:
         await self._drop()
 
     async def do(self, kind: str, key: str, value: Any, work: Callable[[Any], Awaitable[Any]]) -> None:
-        """Run work with a connection and record it."""
+        """Call `work` with a connection and record the outcome."""
         start = time.monotonic()
         seen, problem, state = None, "", ""
         outcome = Outcome.FAILED
@@ -121,7 +121,7 @@ class Client:
             seen = await asyncio.wait_for(work(self._connection), PATIENCE)
             outcome = Outcome.ACKNOWLEDGED
         except psycopg.errors.SerializationFailure as error:
-            # What serializable transactions are for: nothing was done, and the connection is as good as before.
+            # Expected under serializable isolation. The transaction was rolled back, and the connection is still usable.
             outcome, state = Outcome.FAILED, error.sqlstate or ""
         except (psycopg.Error, OSError, TimeoutError) as error:
             problem = f"{type(error).__name__}: {error}".strip()
@@ -165,14 +165,14 @@ async def set_reader(client: Client) -> None:
 
 
 async def banker(client: Client) -> None:
-    """Move money between accounts; the sum stays."""
+    """Transfer money between accounts, preserving the total."""
 
     async def turn(number: int) -> None:
         one, two = number % ACCOUNTS + 1, (number * 3 + 1) % ACCOUNTS + 1
 
         async def work(connection: Any) -> None:
             async with connection.transaction():
-                # In the order of the accounts, so that two bankers don't lock each other out.
+                # Update the accounts in order to avoid deadlocks.
                 for account, amount in sorted([(one, -1), (two, 1)]):
                     await connection.execute(
                         "update fault_bank set balance = balance + %s where account = %s", (amount, account)
@@ -194,12 +194,12 @@ async def auditor(client: Client) -> None:
 
 
 def shared_key(number: int) -> str:
-    """Return a key that other clients use at this time, too."""
+    """Return a key shared by all clients during the current epoch."""
     return f"{int(time.monotonic() / EPOCH)}.{number % KEYS}"
 
 
 async def appender(client: Client, first: int) -> None:
-    """Append values that nobody else uses to lists, and see each list."""
+    """Append unique values to shared lists and record the resulting lists."""
 
     async def turn(number: int) -> None:
         key, value = shared_key(number), first + number
@@ -243,7 +243,7 @@ async def transactor(client: Client, first: int) -> None:
 
 
 def prober(machine: Machine, history: History, over: threading.Event) -> None:
-    """Ask one server ten times a second whether it takes writes, past every network: by a shell on its host."""
+    """Check ten times a second whether a server is writable, using `docker exec` to bypass network faults."""
     while not over.is_set():
         command = ["docker", "exec", "--interactive", machine.container, "sh", "-c", SESSION]
         shell = subprocess.Popen(
@@ -260,7 +260,7 @@ def prober(machine: Machine, history: History, over: threading.Event) -> None:
 
 
 def _inspect(node: str, shell: subprocess.Popen[str]) -> Probe | None:
-    """Ask once; None where no answer comes, which says nothing about writes."""
+    """Probe once. Return None if there is no response, in which case the server may or may not be writable."""
     assert shell.stdin is not None and shell.stdout is not None
     start = time.monotonic()
     try:
@@ -280,7 +280,7 @@ def prepare(lab: Lab) -> None:
 
 @dataclass(frozen=True)
 class Final:
-    """What is there at the end, on the primary."""
+    """The final table contents on the primary."""
 
     rows: list[Any]
     total: int
@@ -289,7 +289,7 @@ class Final:
 
 
 def final(lab: Lab) -> Final:
-    """Read what is there at the end, from the primary."""
+    """Read the final table contents from the primary."""
     with psycopg.connect(**routes(lab)["balancers"].options) as connection:
         return Final(
             rows=connection.execute("select client, number from fault_set").fetchall(),
@@ -300,7 +300,7 @@ def final(lab: Lab) -> Final:
 
 
 async def all_clients(lab: Lab, history: History, over: asyncio.Event) -> None:
-    """Run every client until it is over."""
+    """Run all clients until `over` is set."""
     way = routes(lab)
 
     def client(name: str, workload: str, route: str) -> Client:

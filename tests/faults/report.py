@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a campaign tells: a table, a timeline as SVG, JSON. Pure but for the files."""
+"""Format campaign results as Markdown tables, an SVG timeline and JSON records."""
 
 from __future__ import annotations
 
@@ -52,12 +52,12 @@ class Trial:
 
     @property
     def recovery(self) -> float:
-        """Seconds from healing to full redundancy."""
+        """Seconds from reverting the fault to full redundancy."""
         return max(0.0, self.healthy - self.healed)
 
 
 def table(trials: Sequence[Trial]) -> str:
-    """Return what each fault cost clients, as Markdown."""
+    """Return a Markdown table of each fault's downtime, errors and recovery time."""
     routes = sorted({route for trial in trials for route in trial.gaps})
     lines = [f"| fault | host | {' | '.join(routes)} | errors | by SQLSTATE | whole again | |"]
     lines.append("|---" * (len(routes) + 6) + "|")
@@ -71,19 +71,19 @@ def table(trials: Sequence[Trial]) -> str:
 
 
 def by_state(states: Mapping[str, int]) -> str:
-    """Return counted errors for people: `25006: 3, 57P01: 1`."""
+    """Format error counts, for example `25006: 3, 57P01: 1`."""
     return ", ".join(f"{state}: {count}" for state, count in states.items())
 
 
 def line(trial: Trial) -> str:
-    """Return one trial in a line, while the campaign runs."""
+    """Return a one-line progress message for a trial."""
     route = max(trial.gaps, key=lambda name: trial.gaps[name], default="")
     words = trial.problem or f"whole again {trial.recovery:.0f} s after healing"
     return f"{trial.fault} ({trial.target}): longest gap {trial.gaps.get(route, 0.0):.1f} s ({route}), {words}"
 
 
 def verdict(violations: Sequence[Violation]) -> str:
-    """Return the broken promises for people; few of each kind."""
+    """Summarize the violations, with up to five examples of each kind."""
     if not violations:
         return "No violation: every acknowledged write is there, and nothing else."
     lines = [f"{len(violations)} violations:"]
@@ -94,14 +94,14 @@ def verdict(violations: Sequence[Violation]) -> str:
 
 
 def reasons(trials: Sequence[Trial], violations: Sequence[Violation]) -> str:
-    """Return why a campaign failed: each trial with a problem, then the broken promises."""
+    """Explain a campaign failure by listing the failed trials and the violations."""
     lines = [f"FAILED after {len(trials)} faults, the last of which was {trials[-1].fault if trials else 'none'}:"]
     lines += [line(trial) for trial in trials if trial.problem]
     return "\n".join([*lines, verdict(violations)])
 
 
 def leaders(probes: Iterable[Probe]) -> list[tuple[str, float, float]]:
-    """Return the times in which a server was seen taking writes."""
+    """Return the intervals during which each server was observed to be writable."""
     spans: list[tuple[str, float, float]] = []
     by_node: dict[str, list[Probe]] = {}
     for probe in probes:
@@ -120,7 +120,7 @@ def leaders(probes: Iterable[Probe]) -> list[tuple[str, float, float]]:
 def timeline(
     trials: Sequence[Trial], probes: Sequence[Probe], outages: Sequence[Outage], events: Sequence[Event]
 ) -> str:
-    """Return an SVG: a row for the faults, one for each server with its times as primary, one for each route."""
+    """Return an SVG timeline of the faults, each server's periods as primary, and each route's outages."""
     begin = min([e.at for e in events] + [t.start for t in trials])
     end = max([e.at for e in events] + [t.healthy or t.healed for t in trials])
     nodes = sorted({probe.node for probe in probes})
@@ -160,12 +160,12 @@ def timeline(
     return f'<svg xmlns="http://www.w3.org/2000/svg" {size} {style}>\n' + "\n".join(shapes) + "\n</svg>\n"
 
 
-# The ways that PostgreSQL's clients write, and Valkey's.
+# The routes used to measure write downtime.
 WRITES = {"PostgreSQL": ("pool", "balancers"), "Valkey": ("valkey plain",)}
 
 
 def figures(found: Sequence[Mapping[str, Any]]) -> str:
-    """Return how long writers waited for each fault over all its runs, as Markdown: median and worst, in seconds."""
+    """Return a Markdown table of the median and maximum write downtime per fault, in seconds."""
     ways = [f"{name}, {figure}" for name in WRITES for figure in ("median", "worst")]
     lines = [f"| Fault | Runs | {' | '.join(ways)} | Pool errors, median | SQLSTATE 25006, total | Recovery, median |"]
     lines.append("|---" * (len(ways) + 5) + "|")
@@ -185,7 +185,7 @@ def figures(found: Sequence[Mapping[str, Any]]) -> str:
 
 
 def conditions(found: Sequence[Mapping[str, Any]]) -> list[str]:
-    """Return what the figures depend on: when, on how large a machine, with what load, of which versions."""
+    """Describe the test conditions: dates, core count, load average and package versions."""
     if not found:
         return []
     dates, loads = sorted({one["date"] for one in found}), [one["load"] for one in found]
@@ -197,7 +197,7 @@ def conditions(found: Sequence[Mapping[str, Any]]) -> list[str]:
     ]
 
 
-# Schedules by chance: a record for each seed, and what they say together.
+# Random schedules: per-seed records and their summary
 
 LOSSES = ("lost", "phantom", "duplicated", "reordered", "cycle")
 
@@ -205,7 +205,7 @@ LOSSES = ("lost", "phantom", "duplicated", "reordered", "cycle")
 def record(
     seed: int, revision: str, steps: Sequence[Step], trials: Sequence[Trial], violations: Sequence[Violation]
 ) -> dict[str, Any]:
-    """Return what is kept of one schedule."""
+    """Build the result record for a schedule."""
     by_name = {trial.fault: trial for trial in trials}
     return {
         "seed": seed,
@@ -227,21 +227,21 @@ def record(
 
 
 def records(path: Path) -> list[dict[str, Any]]:
-    """Read the records of a file, none if there is no file."""
+    """Read a JSON Lines file. Return an empty list if it does not exist."""
     if not path.exists():
         return []
     return [json.loads(text) for text in path.read_text(encoding="utf-8").splitlines() if text]
 
 
 def schedule_line(found: Mapping[str, Any]) -> str:
-    """Return one schedule in a line, while they run."""
+    """Return a one-line progress message for a schedule."""
     what = "; ".join(f"{name} {at}-{until} s" for name, at, until in found["steps"])
     bad = [*found["problems"], *(f"{v['kind']}: {v['detail']}" for v in found["violations"][:2])]
     return f"seed {found['seed']}: {what}: {' / '.join(bad) or 'no violation'} ({found['seconds']:.0f} s)"
 
 
 def summary(found: Sequence[Mapping[str, Any]]) -> str:
-    """Return a page about all schedules: totals, how often each fault happened, and those that failed."""
+    """Summarize all schedules in Markdown: totals, injections per fault, and failed seeds."""
     happened = Counter(name for one in found for name in one["happened"])
     kinds = Counter(violation["kind"] for one in found for violation in one["violations"])
     failed = [one for one in found if one["failed"]]

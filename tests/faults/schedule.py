@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Schedules by chance: which faults strike when and for how long, the same for the same seed. Pure."""
+"""Generate random fault schedules that are reproducible from a seed. No I/O."""
 
 from __future__ import annotations
 
@@ -7,16 +7,16 @@ import random
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-# Seconds from the beginning to the last strike: faults overlap more often than not.
+# The injection window in seconds, short enough that faults usually overlap.
 SPREAD = 6.0
-# How long a fault lasts: mostly less than what the cluster needs to notice, sometimes longer than a lease.
+# Fault durations in seconds: usually below the failure detection time, occasionally above the leader lock's TTL.
 HOLDS = ((0.5, 3.0), (3.0, 8.0), (21.0, 25.0))
 WEIGHTS = (6, 5, 2)
 
 
 @dataclass(frozen=True, slots=True)
 class Step:
-    """One fault of a schedule. at and until: seconds after its beginning."""
+    """A scheduled fault. `at` and `until` are seconds from the start of the schedule."""
 
     fault: str
     at: float
@@ -24,7 +24,7 @@ class Step:
 
 
 def draw(seed: int, names: Sequence[str]) -> list[Step]:
-    """Return two or three different faults of names with their times, in order of their strikes."""
+    """Pick two or three distinct faults with random timings, sorted by injection time."""
     dice = random.Random(seed)
     chosen = dice.sample(sorted(names), min(len(names), dice.choice((2, 2, 3))))
     steps = []

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The alert that names each fault, the critical ones that may come with it, and the page of what was seen. No I/O."""
+"""The expected and allowed alerts for each fault, and the alert latency page. No I/O."""
 
 from __future__ import annotations
 
@@ -12,11 +12,13 @@ SEEN = 90
 
 @dataclass(frozen=True)
 class Sign:
-    """How a fault shows.
+    """The alerts expected for a fault.
 
-    alert: the one that names it, or empty, and then `why` none does; unit: the beginning of the unit's name that the alert has to carry;
-    critical: other critical alerts that tell the truth then;
-    played: whether a playbook runs in the fault or its healing, after which most alerts are quiet for five minutes.
+    alert: the alert that must fire, if any.
+    unit: the required prefix of the alert's unit name.
+    critical: other critical alerts that may legitimately fire.
+    played: whether the fault or its repair runs a playbook, which suppresses most alerts for five minutes.
+    why: the reason that no alert is expected, if `alert` is empty.
     """
 
     alert: str = ""
@@ -26,16 +28,16 @@ class Sign:
     why: str = ""
 
     def is_in(self, alerts: list[dict[str, str]]) -> bool:
-        """Return whether one of the alerts, given by their labels, names the fault."""
+        """Return whether any of the label sets matches the expected alert."""
         return any(one["alertname"] == self.alert and one.get("name", "").startswith(self.unit) for one in alerts)
 
 
 @dataclass
 class Seen:
-    """What a fault raised.
+    """The alerts observed for a fault.
 
-    bound, fired, received: seconds after the strike within which the alert had to fire, at which it did, and at which the webhook had it;
-    others: severity by name of all other alerts, until the lab was well again.
+    bound, fired, received: the firing deadline, firing time and webhook delivery time, in seconds after injection.
+    others: the name and severity of every other alert that fired before recovery.
     """
 
     day: str
@@ -49,7 +51,7 @@ def _died(unit: str) -> Sign:
     return Sign("ServiceRestarted", unit)
 
 
-# Each shard of the lab has one replica, so a host that stays away leaves shards without.
+# The lab has one replica per shard, so a prolonged host outage leaves some shards without a replica.
 _SHORT = ("ValkeyReplicaMissing", "PostgreSQLReplicaBroken")
 _ROUTES = ("RouteDown", "RouteLeadsAstray")
 _LOST = Sign("HostDown", critical=_SHORT)
@@ -133,7 +135,7 @@ REPRESENTATIVE = (
 
 
 def problems(fault: str, seen: Seen) -> list[str]:
-    """Return what is not as the fault's sign says."""
+    """Return the mismatches between the expected and observed alerts."""
     sign = SIGNS[fault]
     found = [
         f"{name} is critical, and not declared"
@@ -168,7 +170,7 @@ Informational alerts use a four-minute window, so some may be left over from the
 
 
 def row(fault: str, seen: Seen) -> str:
-    """Return the fault's line of the table."""
+    """Return the fault's table row."""
     sign = SIGNS[fault]
     others = [f"**{name}**" if severity == "critical" else name for name, severity in sorted(seen.others.items())]
     named = (
@@ -178,7 +180,7 @@ def row(fault: str, seen: Seen) -> str:
 
 
 def page(results: Mapping[str, Seen]) -> str:
-    """Return docs/benchmarks/alerts.md of what was seen, by fault."""
+    """Render docs/benchmarks/alerts.md from the per-fault results."""
     text = INTRODUCTION.format(day=max(seen.day for seen in results.values()), seen=SEEN)
     text += "".join(f"{row(fault, results[fault])}\n" for fault in SIGNS if fault in results)
     missing = [fault for fault in SIGNS if fault not in results]

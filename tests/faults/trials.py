@@ -17,18 +17,18 @@ from faults.schedule import Step, acts
 
 BY_NAME = {fault.name: fault for fault in FAULTS}
 WAYS = ("pool", "balancers")
-# Of those that wait for no replica: while a shard's only replica leads, there is nobody to wait for.
+# Only writes without WAIT count, because WAIT cannot succeed once a shard's only replica has been promoted.
 SHARDS = tuple(f"valkey plain {shard}" for shard in range(valkey_clients.SHARDS))
-# How long a strike looks for what it hits: in a schedule there may be no primary at the moment.
+# Seconds to wait for a fault's target. During a schedule, there may temporarily be no primary.
 PATIENCE = 8.0
-# What is not well again after so many seconds does not come back by itself. How long that takes is a figure, and fails no fault.
+# Automatic recovery is considered to have failed after this many seconds. Shorter recovery times are only reported.
 RECOVERY_LIMIT = 300.0
 # The limit in docs/guarantees.md for a failover without fencing.
 FAILOVER_LIMIT = 90.0
 
 
 def attempt(lab: Lab, fault: Fault, history: History) -> Trial:
-    """Run one fault alone. What goes wrong is in the trial's problem."""
+    """Run a single fault, recording any failure in the trial's `problem`."""
     trial = Trial(fault.name, "", time.monotonic())
     wound = _strike(lab, trial)
     if wound:
@@ -63,7 +63,7 @@ def _heal(trial: Trial, wound: Wound) -> None:
 
 
 def _recover(lab: Lab, trials: Sequence[Trial], history: History) -> None:
-    """Wait for full health, and until clients write by every way. What was missing, and since when, is in the trials."""
+    """Wait until the lab is healthy and writes succeed on both PostgreSQL routes. Record interim problems in the trials."""
     begin, sick = time.monotonic(), ""
 
     def problem() -> str:
@@ -124,7 +124,7 @@ def _over(fault: Fault, trial: Trial, history: History, since: float) -> bool:
 
 
 def play(lab: Lab, steps: Sequence[Step], history: History) -> list[Trial]:
-    """Run a schedule: faults that overlap as it says, then wait until all is well."""
+    """Inject and revert faults according to a schedule, then wait for recovery."""
     begin = time.monotonic()
     trials: dict[Step, Trial] = {}
     wounds: dict[Step, Wound] = {}
@@ -151,7 +151,7 @@ def play(lab: Lab, steps: Sequence[Step], history: History) -> list[Trial]:
 
 
 def _strike(lab: Lab, trial: Trial) -> Wound | None:
-    """Strike as soon as there is what it hits; None, and the reason in the trial, where nothing is."""
+    """Inject the fault as soon as its target exists. On timeout, record the reason in the trial and return None."""
     fault, end = BY_NAME[trial.fault], time.monotonic() + PATIENCE
     while True:
         trial.start = time.monotonic()
@@ -165,7 +165,7 @@ def _strike(lab: Lab, trial: Trial) -> Wound | None:
 
 
 def _see(trial: Trial, wound: Wound, history: History) -> None:
-    """See that it happened. In a schedule it may be hidden by another fault, which is told, and no failure."""
+    """Confirm that the fault took effect. Another fault may mask it, which counts as a skip rather than a failure."""
     try:
         _struck(trial, wound, history)
     except LabError as error:
@@ -182,7 +182,7 @@ def _try_heal(trial: Trial, wound: Wound, history: History) -> None:
 
 
 def count(trial: Trial, history: History) -> None:
-    """Fill in what clients saw of a trial."""
+    """Record the downtime and errors that clients saw during a trial."""
     end = (trial.healthy or time.monotonic()) + 1.0
     recent = [o for o in history.operations if o.end > trial.start - 5.0]
     for route in sorted({o.route for o in recent}):

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Clients of the Valkey cluster that record all they do, each a thread that ends when `over` is set."""
+"""Valkey Cluster workload clients. Each runs in a thread and records its operations until `over` is set."""
 
 from __future__ import annotations
 
@@ -22,12 +22,12 @@ SHARDS = 3
 BATCH = 500
 TIMEOUT = 2.0
 WAIT_MS = 1000
-# Replies that say that the server refused the command; MOVED and ASK come as ResponseError too.
+# Errors that mean the command was not executed. MOVED and ASK also arrive as ResponseError.
 REFUSALS = ("MOVED", "ASK", "TRYAGAIN", "CLUSTERDOWN", "READONLY", "LOADING", "MASTERDOWN", "NOREPLICAS")
 
 
 def connect(lab: Lab, seconds: float = TIMEOUT) -> ValkeyCluster:
-    """Return a cluster client that tells every error instead of trying again by itself. seconds: for which it waits for an answer."""
+    """Return a cluster client. `seconds` is the connect and read timeout."""
     words = lab.environment
     seeds = [ClusterNode(machine.address, int(words["VALKEY_PORT"])) for machine in lab.machines.values()]
     return ValkeyCluster(
@@ -43,12 +43,12 @@ def connect(lab: Lab, seconds: float = TIMEOUT) -> ValkeyCluster:
 
 
 def shard_of(key: str) -> int:
-    """Return which of the lab's shards a key is in; a failover lets another server lead, the shard stays."""
+    """Return a key's shard under the initial slot assignment. A failover does not change it."""
     return key_slot(key.encode()) * SHARDS // 16384
 
 
 class Client:
-    """Writes by one way: plain writes, or writes that wait for a replica on the same connection."""
+    """A client that sends writes, optionally followed by WAIT on the same connection."""
 
     def __init__(self, lab: Lab, name: str, workload: str, history: History, over: threading.Event) -> None:
         self._lab = lab
@@ -59,7 +59,7 @@ class Client:
         self._cluster: ValkeyCluster | None = None
 
     def loop(self, turn: Callable[[int], None]) -> None:
-        """Call turn with 1, 2, … until it is over."""
+        """Call `turn` with 1, 2, … until `over` is set."""
         number = 0
         while not self._over.is_set():
             number += 1
@@ -67,7 +67,7 @@ class Client:
             time.sleep(PAUSE)
 
     def write(self, key: str, value: Any, command: tuple[Any, ...], wait: bool) -> None:
-        """Send a command to the owner of its key and record it; with wait, acknowledged means on a replica too."""
+        """Send a command to the key's primary and record the outcome. With `wait`, a replica must also acknowledge it."""
         start = time.monotonic()
         problem, outcome = "", Outcome.FAILED
         try:
@@ -119,7 +119,7 @@ def _evaluated(replies: list[Any], wait: bool) -> tuple[Outcome, str]:
 
 
 def set_writer(client: Client, wait: bool) -> None:
-    """Write keys that nobody else writes, once each."""
+    """Write unique keys, once each."""
 
     def turn(number: int) -> None:
         key = f"fault:{client.workload}:{client.name}:{number}"
@@ -129,7 +129,7 @@ def set_writer(client: Client, wait: bool) -> None:
 
 
 def counter(client: Client, wait: bool) -> None:
-    """Count up."""
+    """Increment the client's counters in turn."""
 
     def turn(number: int) -> None:
         key = f"fault:counter:{client.name}:{number % COUNTERS}"
@@ -139,7 +139,7 @@ def counter(client: Client, wait: bool) -> None:
 
 
 def prepare(lab: Lab) -> None:
-    """Remove what an earlier campaign left."""
+    """Delete the keys left by earlier campaigns."""
     with connect(lab) as cluster:
         for some in _batches(cluster):
             pipe = cluster.pipeline()
@@ -149,9 +149,9 @@ def prepare(lab: Lab) -> None:
 
 
 def final(lab: Lab) -> dict[str, str]:
-    """Read all keys of the campaign."""
+    """Read all of the campaign's keys."""
     found: dict[str, str] = {}
-    # Nothing is broken any more: who answers late is busy.
+    # Use a long timeout. All faults have been reverted, so a slow server is merely busy.
     with connect(lab, 30) as cluster:
         for some in _batches(cluster):
             pipe = cluster.pipeline()
@@ -168,7 +168,7 @@ def _batches(cluster: ValkeyCluster) -> Iterator[list[str]]:
 
 
 def all_clients(lab: Lab, history: History, over: threading.Event) -> list[threading.Thread]:
-    """Return every client as a thread to be started."""
+    """Return an unstarted thread for each client."""
 
     def client(name: str, workload: str) -> Client:
         return Client(lab, name, workload, history, over)

@@ -15,17 +15,17 @@ from faults.checker import Violation
 from faults.history import Event, History, Probe
 from faults.lab import Lab
 
-# A replica that nobody tells where the primary is serves old reads until its primary's lease ends (ttl 20 s) and HAProxy
-# has seen it; a machine under load takes a little longer.
+# A replica that has lost its primary serves stale reads until the leader lock expires (ttl, 20 s) and HAProxy detects the change.
+# The limit includes a margin for a busy machine.
 STALE_LIMIT = 30.0
 
 
 def evaluate(lab: Lab, history: History) -> tuple[list[Violation], int | None]:
-    """Return the broken promises, and how many acknowledged plain Valkey writes are gone (None: cannot be read)."""
+    """Return the violations and the number of lost Valkey writes that were acknowledged without WAIT (None if unreadable)."""
     try:
         postgres, valkey = postgresql.final(lab), valkey_clients.final(lab)
     except (psycopg.Error, ValkeyError, ValkeyClusterException, OSError) as error:
-        # What cannot be read any more is lost for those who wrote it; the report of the rest is needed all the more.
+        # Unreadable data is effectively lost. Return a violation instead of raising, so that the report is still written.
         return [Violation("unreadable", "all", f"{type(error).__name__}: {error}".splitlines()[0])], None
     found = postgresql_violations(history, postgres) + valkey_violations(history, valkey)
     plain = sum(o.acknowledged and o.value not in valkey for o in history.of("plain", "write"))
@@ -33,7 +33,7 @@ def evaluate(lab: Lab, history: History) -> tuple[list[Violation], int | None]:
 
 
 def postgresql_violations(history: History, final: postgresql.Final) -> list[Violation]:
-    """Return the broken promises of PostgreSQL."""
+    """Return the violations in the PostgreSQL workloads."""
     total = postgresql.ACCOUNTS * postgresql.BALANCE
     found = checker.check_set(history.of("set", "write"), [tuple(row) for row in final.rows])
     found += checker.check_sums(history.of("bank", "read"), total)
@@ -49,19 +49,19 @@ def postgresql_violations(history: History, final: postgresql.Final) -> list[Vio
 
 
 def valkey_violations(history: History, final: dict[str, str]) -> list[Violation]:
-    """Return the broken promises of Valkey."""
+    """Return the violations in the Valkey workloads."""
     waited = [key for key in final if key.startswith("fault:waited:")]
     counters = {key: int(value) for key, value in final.items() if key.startswith("fault:counter:")}
     found = checker.check_set(history.of("waited", "write"), waited, "valkey, waited")
     found += checker.check_counters(history.of("counter", "write"), counters, "valkey, waited counter")
-    # A plain write may be lost with its primary; it may never appear from nowhere.
+    # Writes without WAIT may be lost in a failover, but phantom writes are never allowed.
     plain = [key for key in final if key.startswith("fault:plain:")]
     plain_found = checker.check_set(history.of("plain", "write"), plain, "valkey, plain")
     return found + [violation for violation in plain_found if violation.kind != "lost"]
 
 
 def frozen(events: Sequence[Event]) -> list[tuple[float, float]]:
-    """Return the times in which what has to end an old primary was frozen, until all was well again."""
+    """Return the interval from injection to recovery for each fault that suspends fencing of the old primary."""
     names = {fault.name for fault in FAULTS if fault.freezes}
     spans: list[tuple[float, float]] = []
     begun: dict[str, float] = {}
@@ -74,11 +74,11 @@ def frozen(events: Sequence[Event]) -> list[tuple[float, float]]:
 
 
 def outside(probes: Iterable[Probe], spans: Sequence[tuple[float, float]]) -> list[Probe]:
-    """Return the looks that lie outside of all spans."""
+    """Return the probes that started outside all of the given intervals."""
     return [p for p in probes if not any(start <= p.start <= end for start, end in spans)]
 
 
 def oldest_read(history: History) -> float:
-    """Return how old the oldest acknowledged write was that a read of the replicas missed, in seconds."""
+    """Return the maximum staleness of replica reads, in seconds."""
     stale = checker.staleness(history.of("set", "write"), history.of("set", "read"))
     return max((age for _read, age in stale), default=0.0)

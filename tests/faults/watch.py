@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What watches a lab with HOLDFAST_MONITORING=1: its Prometheus, and a webhook that stands for the people whom Alertmanager tells."""
+"""A Prometheus client and an Alertmanager webhook receiver for labs with HOLDFAST_MONITORING=1."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from typing import Any
 from faults.lab import Lab, LabError
 
 Labels = dict[str, str]
-# All hosts of a lab share one machine, whose disk, memory and clock are not the lab's.
+# Ignore disk, memory and clock alerts that reflect the underlying machine, which all lab hosts share.
 MACHINE = "HostClockOff|HostMemoryShort|DiskFills|EtcdDiskSlow"
 FOR_PEOPLE = f'severity!="none",alertname!~"{MACHINE}",device=~"|tmpfs"'
 FIRING = f'ALERTS{{alertstate="firing",{FOR_PEOPLE}}}'
@@ -33,7 +33,7 @@ class Prometheus:
         self._environment = lab.environment
 
     def ask(self, path: str) -> Any:
-        """Return the data of an answer of the API."""
+        """Call the HTTP API and return the response's `data` field."""
         # Create a new context each time, because the certificates may have been rotated.
         context = ssl.create_default_context(cafile=self._environment["PGSSLROOTCERT"])
         context.load_cert_chain(self._environment["PROMETHEUS_CERT"])
@@ -42,26 +42,26 @@ class Prometheus:
             return json.load(response)["data"]
 
     def series(self, question: str) -> list[Labels]:
-        """Return the labels of what a query finds."""
+        """Return the label sets of the series that match a query."""
         return [found["metric"] for found in self.ask(f"query?query={urllib.parse.quote(question)}")["result"]]
 
     def firing(self) -> list[Labels]:
-        """Return the alerts that fire now."""
+        """Return the currently firing alerts."""
         return self.series(FIRING)
 
     def begun(self, since: float) -> list[Labels]:
-        """Return the alerts that have fired since a moment of time.monotonic(), and did not fire then."""
+        """Return the alerts that have fired since a monotonic time, excluding those already firing at that time."""
         span = f"{math.ceil(time.monotonic() - since)}s"
         return self.series(f"max_over_time({FIRING}[{span}]) unless {FIRING} offset {span}")
 
     def rules(self) -> dict[str, dict[str, Any]]:
-        """Return the rules of alerts by name; each has `query`, and `duration` in seconds."""
+        """Return the alerting rules by name. Each has a `query` and a `duration` in seconds."""
         return {rule["name"]: rule for group in self.ask("rules?type=alert")["groups"] for rule in group["rules"]}
 
 
 @contextmanager
 def webhook(address: str) -> Iterator[tuple[str, list[Labels]]]:
-    """Listen on an address of this machine; give the URL, and a list to which each firing alert is added as it arrives."""
+    """Run a webhook receiver on a local address. Yield its URL and a list that collects firing alerts."""
     received: list[Labels] = []
 
     class Handler(BaseHTTPRequestHandler):
