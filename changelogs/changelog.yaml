@@ -1334,6 +1334,8 @@ releases:
       breaking_changes:
         - Restores and upgrades - the ``back`` action is now ``rollback``, and
           ``upgrade_way`` is now ``upgrade_method``.
+        - pgbouncer_pool - three ``reason`` values were renamed to ``requested``,
+          ``timeout`` and ``not paused``.
         - Event store imports return ``conflicts`` instead of ``skipped``, and
           ``valkey_meet`` returns ``unreachable_nodes`` instead of ``unreachable``.
         - A restore cannot be rolled back after clients have been admitted. Complete

@@ -33,7 +33,7 @@
       always:
         - name: Read the drill results
           holdfast.persistence._backup_command:
-            arguments: [catalogue]
+            arguments: [catalog]
           register: __program_result
           changed_when: false
 

@@ -199,9 +199,7 @@ pause:
       description: Total duration of the pause in seconds.
       type: float
     reason:
-      description: >-
-        Reason for resuming. One of V(new primary), V(asked to) (resume requested), V(the time was over) (timeout) or V(nobody paused) (no
-        pause requested).
+      description: Reason for resuming. One of V(new primary), V(requested), V(timeout) or V(not paused).
       type: str
     run:
       description: Unique ID of the pause.

@@ -58,7 +58,7 @@ def partial_directories(lab: Lab) -> list[str]:
 
 def labels(lab: Lab, engine: str) -> set[str]:
     """Return an engine's backups, and assert that every backup in the catalog is complete."""
-    entries = backups.run(lab, "catalogue", "--deep")["backups"]
+    entries = backups.run(lab, "catalog", "--deep")["backups"]
     assert [entry for entry in entries if not entry["good"]] == []
     return {entry["label"] for entry in entries if entry["engine"] == engine}
 
@@ -67,9 +67,9 @@ def labels(lab: Lab, engine: str) -> set[str]:
 @pytest.mark.nondestructive
 def test_playbook_backs_up_every_engine_as_one_set(lab: Lab) -> None:
     assert physical_backups(lab), "site.yml takes the first backup"
-    before = {entry["label"] for entry in backups.run(lab, "catalogue")["backups"]}
+    before = {entry["label"] for entry in backups.run(lab, "catalog")["backups"]}
     lab.play("backup")
-    catalog = backups.run(lab, "catalogue", "--deep")
+    catalog = backups.run(lab, "catalog", "--deep")
     created = [entry for entry in catalog["backups"] if entry["label"] not in before]
     newest = [entry for entry in created if entry["set"] == max(entry["set"] for entry in created)]
     assert {entry["engine"] for entry in newest} == {"postgresql", "logical", "valkey"}
@@ -335,9 +335,7 @@ def test_schedule_is_validated_and_then_replaced(lab: Lab) -> None:
 
 def critical_rules(lab: Lab) -> set[str]:
     """Return the critical findings of the backup host."""
-    return {
-        finding["rule"] for finding in backups.run(lab, "catalogue")["findings"] if finding["severity"] == "critical"
-    }
+    return {finding["rule"] for finding in backups.run(lab, "catalog")["findings"] if finding["severity"] == "critical"}
 
 
 def test_missing_backup_and_missing_wal_are_reported(lab: Lab) -> None:

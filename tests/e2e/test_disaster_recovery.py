@@ -103,7 +103,7 @@ def test_total_loss(lab: Lab, store: object_stores.LockedStore, options: dict[st
 
     recover(lab, options)
     assert [write for write in ledger.lost() if write.ended < archived] == []
-    catalog = {(one["engine"], one["repository"]) for one in backups.run(lab, "catalogue")["backups"]}
+    catalog = {(one["engine"], one["repository"]) for one in backups.run(lab, "catalog")["backups"]}
     assert catalog >= {("postgresql", "main"), ("postgresql", "s3"), ("valkey", "local"), ("valkey", "files")}
 
 
@@ -158,5 +158,5 @@ def test_drill_restores_the_offsite_copies(lab: Lab, store: object_stores.Locked
 
     backups.run(lab, "now", "--engines=valkey", "--upload")
     lab.play("restore_drill")
-    verified = {(one["engine"], one["repository"]) for one in backups.run(lab, "catalogue")["backups"] if one["proved"]}
+    verified = {(one["engine"], one["repository"]) for one in backups.run(lab, "catalog")["backups"] if one["proved"]}
     assert verified == {("postgresql", "main"), ("postgresql", "s3"), ("valkey", "local"), ("valkey", "files")}

@@ -78,7 +78,7 @@ def stores(lab: Lab, tmp_path: Path) -> Iterator[Path]:
 
 def copies(lab: Lab, label: str) -> dict[str, bool]:
     """Return the repositories that list a backup, and whether each copy is complete."""
-    backups = holdfast_backup(lab, "catalogue")["backups"]
+    backups = holdfast_backup(lab, "catalog")["backups"]
     return {entry["repository"]: entry["good"] for entry in backups if entry["label"] == label}
 
 
@@ -123,13 +123,13 @@ def assert_unreachable_store_is_reported(lab: Lab) -> None:
     rule = f"OUTPUT -p tcp --dport {object_stores.AZURE_PORT} -j REJECT --reject-with tcp-reset".split()
     backup = Machine("backup1", f"{lab.name}-backup1", "")
     backup.network("iptables", "-A", *rule)
-    catalog = holdfast_backup(lab, "catalogue")
+    catalog = holdfast_backup(lab, "catalog")
     assert catalog["repositories"]["azure"]
     assert catalog["repositories"]["s3"] == ""
     unreachable = [item["where"] for item in catalog["findings"] if item["rule"] == "backup_repository_unreachable"]
     assert unreachable == ["azure"]
     backup.network("iptables", "-D", *rule)
-    assert holdfast_backup(lab, "catalogue")["repositories"]["azure"] == ""
+    assert holdfast_backup(lab, "catalog")["repositories"]["azure"] == ""
 
 
 def test_uploads_survive_interruptions_and_an_unreachable_store(lab: Lab, stores: Path) -> None:

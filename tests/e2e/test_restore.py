@@ -65,7 +65,7 @@ def assert_rows(lab: Lab, *expected: str) -> None:
 
 def assert_recoverable(lab: Lab) -> None:
     """Assert that the backup host has no critical finding."""
-    assert [one for one in backups.run(lab, "catalogue")["findings"] if one["severity"] == "critical"] == []
+    assert [one for one in backups.run(lab, "catalog")["findings"] if one["severity"] == "critical"] == []
 
 
 def lose_data(lab: Lab) -> None:
@@ -213,7 +213,7 @@ def test_new_hosts_with_an_intact_repository(lab: Lab) -> None:
 
 def test_new_cluster_does_not_bury_the_backups_of_the_old_one(lab: Lab) -> None:
     def systems() -> set[str]:
-        physical = [one for one in backups.run(lab, "catalogue")["backups"] if one["engine"] == "postgresql"]
+        physical = [one for one in backups.run(lab, "catalog")["backups"] if one["engine"] == "postgresql"]
         return {one["position"]["system_identifier"] for one in physical}
 
     create_target(lab)

@@ -35,7 +35,7 @@ def test_drill_restores_the_newest_backups(lab: Lab) -> None:
     valkey_load.fill(7001, 2000, 5, lab.valkey_login)
     newest = {engine: back_up(lab, engine) for engine in ("postgresql", "valkey")}
     lab.play("restore_drill")
-    verified = {entry["engine"]: entry["proved"] for entry in backups.run(lab, "catalogue")["summary"]}
+    verified = {entry["engine"]: entry["proved"] for entry in backups.run(lab, "catalog")["summary"]}
     assert {engine: verified[engine]["label"] for engine in newest} == newest
     assert "pg_amcheck" in lab.backup.check_output(f"cat {DIRECTORY}/proofs/postgresql/{newest['postgresql']}.json")
     assert "samples" in lab.backup.check_output(f"cat {DIRECTORY}/proofs/valkey/{newest['valkey']}.json")

@@ -79,7 +79,7 @@ def test_in_place_upgrade_requires_a_successful_rehearsal(lab: Lab) -> None:
     assert "failed: these probes did not return true" in upgrade(lab, expect="failure").failures
     assert server_version(lab) == before
     lab.play(PLAYBOOK, upgrade_action="rehearse")
-    catalog = lab.backup.check_output("holdfast-backup catalogue")
+    catalog = lab.backup.check_output("holdfast-backup catalog")
     assert re.search(r"upgrade to \d+: proved", catalog)  # codespell:ignore
 
 
@@ -137,7 +137,7 @@ def test_logical_upgrade_resumes_switches_over_and_rolls_back(lab: Lab) -> None:
         lab.interrupt(0, PLAYBOOK, after="Restart PostgreSQL", **copy)
         lab.interrupt(0, PLAYBOOK, after="Replicate the data to the new version", **copy)
         for host in lab.hosts.values():
-            assert "the time was over" not in host.check_output(
+            assert " s: timeout" not in host.check_output(
                 "journalctl --unit holdfast-pgbouncer-hold --since @%s", started
             )
         for _kill in range(COPY_KILLS):

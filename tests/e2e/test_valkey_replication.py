@@ -78,7 +78,7 @@ def planned(lab: Lab, disconnects: int) -> Iterator[Ledger]:
 
 def back_up(lab: Lab) -> str:
     backups.run(lab, "now", "--engines=valkey")
-    return str(max(one["label"] for one in backups.run(lab, "catalogue")["backups"] if one["engine"] == "valkey"))
+    return str(max(one["label"] for one in backups.run(lab, "catalog")["backups"] if one["engine"] == "valkey"))
 
 
 @pytest.mark.ci

@@ -43,7 +43,7 @@ def _backup(answers: Iterable[Model]) -> Iterator[Finding]:
                 answer["host"],
                 error,
                 "a readable backup catalog",
-                f"Run site.yml, then run `holdfast-backup catalogue` on {answer['host']}.",
+                f"Run site.yml, then run `holdfast-backup catalog` on {answer['host']}.",
             )
         yield from _reported(answer["findings"])
 

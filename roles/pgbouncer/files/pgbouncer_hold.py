@@ -183,11 +183,11 @@ def wait(watch: Watch | None, deadline: float) -> str:
     stopping.wait(min(DEMOTION_SECONDS, deadline - time.monotonic()))
     while not stopping.is_set():
         if time.monotonic() >= deadline:
-            return "the time was over"
+            return "timeout"
         if watch and watch.route():
             return "new primary"
         stopping.wait(POLL_SECONDS)
-    return "asked to"
+    return "requested"
 
 
 def begin(pools: Pools, config: dict[str, Any], report: dict[str, Any]) -> float | None:
@@ -222,7 +222,7 @@ def hold(config: dict[str, Any], report: dict[str, Any]) -> None:
     try:
         begun = begin(pools, config, report)
         if begun is None:
-            report["reason"] = "nobody paused"
+            report["reason"] = "not paused"
             return
         report["reason"] = wait(watch, begun + config["hold"])
     finally:

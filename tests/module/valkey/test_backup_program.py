@@ -65,7 +65,7 @@ class Program:
 
     def valkey(self) -> dict[str, Any]:
         """Return the Valkey section of the backup catalog."""
-        status, text = self("catalogue")
+        status, text = self("catalog")
         assert status == 0, text
         return next(entry for entry in json.loads(text)["summary"] if entry["engine"] == "valkey")
 
@@ -118,7 +118,7 @@ def test_corrupt_backup_is_reported_by_drill_catalog_and_metric(program: Program
     assert "shard-00000.rdb does not match its SHA-256 checksum" in text
     assert json.loads((program.backups / f"proofs/valkey/{label}.json").read_text())["verdict"] == "failed"
     assert drill_failed(program) == "1"
-    status, text = program("catalogue")
+    status, text = program("catalogue")  # The name in 0.2.0 still works.
     assert any(label in json.dumps(finding) for finding in json.loads(text)["findings"]), text
 
 
