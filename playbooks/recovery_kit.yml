@@ -20,6 +20,6 @@
 
     - name: Show the location of the kit
       ansible.builtin.debug:
-        msg: The recovery kit is in {{ __options.recovery_kit }}. Store it off site, separately from its passphrase.
+        msg: The recovery kit is at {{ __options.recovery_kit }}. Store it off site, separately from its passphrase.
       run_once: true
       when: not ansible_check_mode

@@ -51,7 +51,7 @@
         msg: >-
           {{ 'Would restore' if ansible_check_mode else 'Restored' }} {{ __restore.label or 'nothing (the cluster was empty before, and is empty again)' }}:
           {{ __restore.key_count }} of {{ __restore.keys_total }} keys in {{ __restore.seconds }} s ({{ __restore.keys_per_second }} keys/s),
-          {{ __restore.compared }} compared.
+          {{ __restore.compared }} compared with the backup.
           {{ 'The previous data is saved as backup ' ~ __restore.before ~ '.' if __restore.before else '' }}
 
     - name: Wait for the replicas to catch up

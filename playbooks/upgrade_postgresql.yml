@@ -32,7 +32,7 @@
     - name: Rehearse the upgrade
       when: "'rehearse' in __upgrade.steps"
       block:
-        - name: Restore and upgrade the latest backup
+        - name: Restore the latest backup and run a test upgrade
           holdfast.persistence._postgresql_upgrade_rehearsal:
             version: "{{ __upgrade.new.version }}"
             bin_dir: "{{ __upgrade.new.bin_dir }}"

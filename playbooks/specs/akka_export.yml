@@ -35,7 +35,7 @@ argument_specs:
         elements: str
         default: []
       akka_export_parallel:
-        description: Number of parallel readers. A value of 0 selects one reader when exporting a busy database from the primary, and two otherwise.
+        description: Number of parallel readers. If set to 0, one reader is used when exporting a busy database from the primary, and two otherwise.
         type: int
         default: 0
       akka_export_rate:

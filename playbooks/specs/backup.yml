@@ -23,8 +23,8 @@ argument_specs:
         default: false
       confirm_expire:
         description: >-
-          By default, two backups never expire: the last one taken before the cluster was recreated, and the last one without page checksum errors.
-          Set this option to the cluster name to allow them to expire.
+          By default, two backups are protected from expiration: the last one taken before the cluster was recreated, and the last one without page
+          checksum errors. Set this option to the cluster name to allow them to expire.
         type: str
         default: ""
 # Variable names used by earlier releases.

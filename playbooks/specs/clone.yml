@@ -14,7 +14,7 @@ argument_specs:
         options:
           cluster_name: {description: The name of the source cluster., type: str}
           type: {description: The repository type., type: str, choices: [s3, azure, disk]}
-          path: {description: The repository path. Object stores use the source cluster name by default., type: str}
+          path: {description: The repository path. Defaults to the source cluster name for object stores., type: str}
           encrypt: {description: Whether the repository is encrypted. The default is true., type: bool}
           passphrase: {description: The repository passphrase., type: str, no_log: true}
           bucket: {description: The S3 bucket., type: str}

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 argument_specs:
   main:
-    short_description: Rebuild the entire cluster from backups on new hosts
+    short_description: Rebuild the entire cluster on new hosts from backups
     description:
       - Accepts recovery_kit and the same confirmation and recovery target variables as restore_postgresql.yml.
       - Rerun the playbook to resume after an

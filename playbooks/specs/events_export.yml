@@ -39,7 +39,7 @@ argument_specs:
         elements: str
         default: []
       events_export_archived:
-        description: Whether the export includes, excludes or is limited to archived events.
+        description: Whether to include archived events, exclude them, or export only archived events.
         type: str
         choices: [include, exclude, only]
         default: include
@@ -63,7 +63,7 @@ argument_specs:
         elements: str
         default: []
       events_export_parallel:
-        description: Number of parallel readers. A value of 0 selects one reader when exporting a busy database from the primary, and two otherwise.
+        description: Number of parallel readers. If set to 0, one reader is used when exporting a busy database from the primary, and two otherwise.
         type: int
         default: 0
       events_export_rate:

@@ -4,7 +4,7 @@ argument_specs:
   main:
     short_description: Recover a lost secrets directory
     description:
-      - Rebuilds the secrets directory from a running cluster without interrupting services. The CA key cannot be recovered, so a new CA is added.
+      - Rebuilds the secrets directory from a running cluster without interrupting services. The CA keys cannot be recovered, so both CAs must be replaced.
       - Existing files are kept.
       - Rerun the playbook to resume after an interruption.
     options:

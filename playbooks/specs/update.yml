@@ -10,11 +10,11 @@ argument_specs:
         pgbackrest, balancer or valkey).
     options:
       update_packages:
-        description: Whether to upgrade packages. If false, only pending restarts are applied.
+        description: Whether to upgrade packages. If false, only pending restarts are performed.
         type: bool
         default: true
       update_reboot:
-        description: Set to auto to run reboot.yml afterward for hosts that require a reboot.
+        description: Set to C(auto) to run reboot.yml after the update on hosts that require a reboot.
         type: str
         choices: [never, auto]
         default: never

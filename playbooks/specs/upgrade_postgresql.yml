@@ -27,7 +27,7 @@ argument_specs:
         choices: [auto, in_place, logical]
         default: auto
       upgrade_version:
-        description: Target major version. 0 selects cluster_postgresql_version or, if that variable is empty, the default version for the OS release.
+        description: Target major version. Set to 0 to use cluster_postgresql_version or, if that variable is empty, the default version for the OS release.
         type: int
         default: 0
       upgrade_accept:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: _lockout
-short_description: Describe why the firewall would reject an SSH connection
+short_description: Explain why the firewall would reject an SSH connection
 version_added: 0.3.0
 author: The holdfast.persistence authors (@holdfast)
 description:

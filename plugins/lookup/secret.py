@@ -12,7 +12,7 @@ short_description: Retrieve or generate a random secret stored on the controller
 version_added: 0.1.0
 author: The holdfast.persistence authors (@holdfast)
 description:
-  - Returns the contents of the file O(_terms) in O(dir). If the file does not exist, it is created with mode 0600.
+  - Returns the contents of each file in O(dir) that is named in O(_terms). If a file does not exist, it is created with mode 0600.
   - The lookup can generate a secret only after the P(holdfast.persistence.preflight#role) role has run. C(site.yml) includes this role.
     The lookup fails if the cluster already uses a different value for the secret.
   - In check mode, no files are created and a placeholder of the same length is returned for a missing secret.

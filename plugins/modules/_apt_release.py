@@ -54,7 +54,7 @@ RETURN = r"""
 foreign:
   description:
     - Third-party APT sources that still use the old release (O(former)). Each entry starts with the file path.
-    - No files are changed unless this list is empty.
+    - If any are found, no files are changed.
   type: list
   elements: str
   returned: always

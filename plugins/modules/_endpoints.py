@@ -30,7 +30,7 @@ options:
   path:
     description:
       - Directory in which the files will be deployed on the application hosts. C(NAME) is replaced with the application name.
-      - Defaults to the directory the files are written to.
+      - Defaults to the application's output directory on the controller.
     type: str
     default: ""
   ca_cert:

@@ -18,7 +18,7 @@ description:
     directories.
   - Works on an unconfigured host and makes no changes.
   - The action plugin also estimates the clock offset between the host and the controller, and returns its lower and upper bounds in
-    O(ignore:clock).
+    RV(clock).
   - Requires root privileges to identify listening processes and read data directories.
 attributes:
   check_mode:

@@ -74,7 +74,7 @@ stale:
   returned: success
   sample: []
 issued:
-  description: Reason for issuing each certificate, keyed by certificate purpose. Also reported in check mode.
+  description: The reason each certificate was issued, keyed by certificate purpose. Also reported in check mode.
   type: dict
   returned: success
   sample: {valkey: is missing}

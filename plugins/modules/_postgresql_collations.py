@@ -76,7 +76,7 @@ def rebuild(module: AnsibleModule, session: Session, database: str) -> None:
         session.apply([Change(f"{verb} {name} in {database}", f"{command} INDEX {how} {name}")])
     if partitioned := [item["name"] for item in outdated if item["kind"] == "partitions"]:
         module.warn(
-            f"{', '.join(partitioned)} in {database} are range-partitioned on text, and the sort order may have changed."
+            f"{', '.join(partitioned)} in {database} are range-partitioned on text columns, and the sort order may have changed."
             " The recorded collation version was not updated. See docs/runbooks/drift.md."
         )
         return

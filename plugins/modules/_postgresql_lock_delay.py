@@ -15,8 +15,8 @@ author:
   - The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - Applications such as the Marten daemon elect a leader with an advisory lock, which is lost when the primary changes. This module briefly
-    holds the lock on the new primary, so that the application's old leader has time to stop before a new one starts.
+  - Applications such as the Marten daemon elect a leader using an advisory lock, which is lost when the primary changes. This module
+    briefly holds the lock on the new primary, so that the application's old leader has time to stop before a new one starts.
   - Run this module as root on the standby that is about to be promoted. The server releases the locks automatically when the delay expires.
 options:
   locks:

@@ -19,7 +19,7 @@ description:
   - Run this module on the primary first, and then on every replica.
 options:
   locked: {description: Users to set to C(NOLOGIN)., type: list, elements: str, default: []}
-  retired: {description: Users to lock out. Their passwords are also removed., type: list, elements: str, default: []}
+  retired: {description: Users to disable. Their passwords are also removed., type: list, elements: str, default: []}
   absent: {description: Users to drop. The module fails if any of them owns objects., type: list, elements: str, default: []}
   pools:
     description: PgBouncer instances to disconnect the users from.

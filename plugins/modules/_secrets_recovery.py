@@ -19,7 +19,7 @@ description:
     Run it on all hosts.
   - Hosts store only hashes of application passwords. These hashes are saved in place of the passwords, so the existing passwords remain
     valid.
-  - The CA private key is not stored on any host and cannot be recovered, so the module starts a CA rotation. Use
+  - The CA private keys are not stored on any host and cannot be recovered, so the module starts a CA rotation. Use
     M(holdfast.persistence._tls_rotation) to complete the rotation.
   - Existing files are preserved. The task fails if an existing secret differs from the one on the host.
 options:

@@ -22,7 +22,7 @@ description:
     not changed since the unit started.
   - Entries in O(files), O(units) and O(programs) can be nested lists. An entry is skipped if its C(only_if) key is false.
   - A helper program is stored in C(roles/ROLE/files/NAME.py) and defines a C(main) function. It is installed in
-    C(/usr/local/lib/holdfast/programs/NAME) along with its imported modules. The module looks for C(NAME.path), C(NAME.timer) and
+    C(/usr/local/lib/holdfast/programs/NAME) along with the code it imports. The module looks for C(NAME.path), C(NAME.timer) and
     C(NAME.service), in that order, and enables and starts the first one it finds. A service is restarted when its code, settings or unit
     change.
 options:
@@ -50,7 +50,7 @@ options:
     description:
       - Helper programs to manage. Each entry requires C(name) and accepts C(state) (V(present) or V(absent)), C(settings) (written to a
         JSON file that only C(user) can read), C(settings_file), C(sensitive), C(files), and C(command) (the path of a launcher).
-      - Secret references are resolved in the same way as by P(holdfast.persistence._reveal#lookup).
+      - Secret references are resolved using the same rules as the P(holdfast.persistence._reveal#lookup) lookup.
     type: list
     elements: raw
     default: []

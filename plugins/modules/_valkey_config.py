@@ -52,7 +52,7 @@ options:
         description: Ignored by this module. M(holdfast.persistence.valkey_cluster) pins these slots to the instance.
         type: str
       state:
-        description: Ignored by this module. M(holdfast.persistence.valkey_cluster) removes the instance from the cluster if this is
+        description: Ignored by this module. M(holdfast.persistence.valkey_cluster) removes the instance from the cluster if this is set to
           V(absent).
         type: str
         choices: [present, absent]

@@ -70,7 +70,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 primary:
-  description: The primary according to this host's Sentinel. Empty in check mode if there is no state yet.
+  description: The primary according to this host's Sentinel. Empty in check mode if the state file does not exist yet.
   type: str
   returned: success
   sample: 198.18.0.11:7001

@@ -191,7 +191,7 @@ def evaluate(module: AnsibleModule) -> list[Job]:
         code, _out, err = module.run_command(["systemd-analyze", "calendar", "--", job.calendar])
         if code:
             module.fail_json(
-                msg=f"backup_jobs: job {job.name}: systemd rejected calendar {job.calendar!r}: {err.strip()}. Nothing was changed."
+                msg=f"backup_jobs: job {job.name}: systemd rejected the schedule {job.calendar!r}: {err.strip()}. Nothing was changed."
             )
     return wanted
 

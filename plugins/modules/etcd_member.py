@@ -31,8 +31,8 @@ options:
       - V(joined) adds the member to the cluster. If no existing member responds, nothing is changed; see RV(cluster_found).
       - V(voting) waits for the member to catch up and promotes it to a voter. The member must be running.
       - V(moved) changes the member's peer URL to O(peer_url). The member must then be started with the new address.
-      - V(follower) ensures that the member is not the leader. If necessary, leadership is transferred to another voter, chosen in the order
-        of O(endpoints). Added in 0.3.0.
+      - V(follower) ensures that the member is not the leader. If necessary, leadership is transferred to another voter, with preference
+        given to those listed first in O(endpoints). Added in 0.3.0.
       - V(absent) removes the member, which causes its server to exit. The data remains on the host but cannot be reused.
     type: str
     choices: [joined, voting, moved, follower, absent]

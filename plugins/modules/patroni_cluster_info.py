@@ -46,7 +46,7 @@ options:
     type: float
     default: 0
   wake:
-    description: Whether to trigger the member's HA loop every second while waiting, instead of every C(loop_wait). This speeds up
+    description: Whether to trigger the member's HA loop every second while waiting, instead of every C(loop_wait) seconds. This speeds up
       bootstrapping.
     type: bool
     default: false

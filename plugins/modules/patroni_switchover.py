@@ -338,7 +338,7 @@ def unpaused() -> Iterator[None]:
     try:
         yield
     except Refusal as error:
-        raise Refusal(f"The switchover was canceled, and the connection pools are active. {error}.") from error
+        raise Refusal(f"The switchover was canceled, and the connection pools are not paused. {error}.") from error
 
 
 def switch_paused(module: AnsibleModule, client: Client, cluster: Cluster, chosen: Plan) -> dict[str, Any]:

@@ -77,7 +77,7 @@ actions:
   returned: success
   sample: [create]
 missing:
-  description: Index of each repository that was missing the stanza.
+  description: Repositories that were missing the stanza, identified by number.
   type: list
   elements: int
   returned: success

@@ -54,7 +54,7 @@ options:
     description:
       - How to handle existing keys. V(refuse) fails unless the cluster is empty.
       - V(replace) overwrites existing keys but keeps those that are not in the backup. V(flush) deletes all keys first.
-        In both cases, the existing data is backed up beforehand.
+        With V(replace) or V(flush), the existing data is backed up beforehand.
     type: str
     choices: [refuse, replace, flush]
     default: refuse

@@ -264,10 +264,13 @@ def _weights(items: Mapping[str, Any]) -> dict[str, Fraction]:
             found[node] = Fraction(str(value))
         except (ValueError, ZeroDivisionError) as error:
             raise Refusal(
-                f"weights, {node}: {value!r} is not a number", "Specify a positive number, or 0 to drain the node."
+                f"Invalid weight for {node}: {value!r} is not a number",
+                "Specify a positive number, or 0 to drain the node.",
             ) from error
         if found[node] < 0:
-            raise Refusal(f"weights, {node}: {value} is negative", "Specify a positive number, or 0 to drain the node.")
+            raise Refusal(
+                f"Invalid weight for {node}: {value} is negative", "Specify a positive number, or 0 to drain the node."
+            )
     return found
 
 

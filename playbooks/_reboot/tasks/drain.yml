@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: Check that no failover has promoted this host
+- name: Check that this host was not promoted by a failover
   when: "'require_replica' in __reboot.steps"
   block:
     - name: Find the primary

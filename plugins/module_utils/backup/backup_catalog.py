@@ -251,7 +251,7 @@ def _evaluate_engine(entries: Sequence[Entry], engine: str, limit: Limits, now: 
                 engine,
                 f"{len(bad)} invalid backup(s), including {bad[0].label} in {bad[0].repository}: {bad[0].problem}",
                 "no invalid backups",
-                "Leave the backup in place. It is pruned automatically once a newer valid backup exists.",
+                "Leave invalid backups in place. They are pruned automatically once a newer valid backup exists.",
             )
         )
     return findings

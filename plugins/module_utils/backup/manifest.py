@@ -82,7 +82,7 @@ def new_label(moment: datetime.datetime, kind: str = "", taken: Collection[str] 
             break
         moment += datetime.timedelta(seconds=1)
     if not is_label(label):
-        raise ValueError(f"{kind!r} cannot be part of a label; use lowercase letters, digits, hyphens or underscores")
+        raise ValueError(f"{kind!r} is not allowed in a label; use lowercase letters, digits, hyphens or underscores")
     return label
 
 

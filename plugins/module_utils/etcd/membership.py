@@ -147,7 +147,7 @@ def removal_problems(cluster: Cluster, member: Member, spare: int) -> Iterator[s
         yield "it is the last voting member"
     elif len(alive) < quorum + spare:
         found = f"only {len(alive)} of {len(left)} remaining voting members would be healthy (quorum is {quorum})"
-        wanted = f"tolerate losing {spare} more" if spare else "keep quorum"
+        wanted = f"tolerate losing {spare} more of its members" if spare else "keep quorum"
         yield (
             f"{found}, but the cluster must {wanted}. Add a member, recover the failed members, or replace this host "
             "with replace_node.yml"

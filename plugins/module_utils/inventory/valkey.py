@@ -470,7 +470,7 @@ def _weights(view: View) -> tuple[dict[str, float], list[Note]]:
     if not counts or max(counts.values()) - min(counts.values()) <= 1:
         return {}, []
     even = ranges.SLOT_COUNT / len(counts)
-    text = "Slots are unevenly distributed. Keep the exported weights for a similar distribution, or remove them so site.yml rebalances."
+    text = "Slots are unevenly distributed. The exported weights approximate this layout. Remove them to rebalance with site.yml."
     return {node: round(count / even, 3) for node, count in counts.items()}, [
         Note(AREA, "decide", "valkey_instances", text)
     ]

@@ -171,7 +171,7 @@ def plan(catalog: Catalog, request: Request, *, version: str, now: float, member
             "Choose one with restore_system_identifier",
         )
     (chosen,) = plans
-    warnings = [f"Repository {number} was not considered: {error}" for number, error in catalog.errors.items()]
+    warnings = [f"Repository {number} was skipped: {error}" for number, error in catalog.errors.items()]
     others = [one.name for one in members if one.system_identifier != chosen.backup.system_identifier]
     if others:
         warnings.append(f"The data on {', '.join(others)} has a different system identifier than the backup.")

@@ -124,7 +124,7 @@ def host_problems(parameters: Mapping[str, Any], there: Callable[[str], bool], p
     wanted = buffers_bytes(parameters.get("shared_buffers"))
     if pages.total * pages.size <= wanted:
         yield (
-            f"huge_pages is on, but this host reserves {pages.total} huge pages of {pages.size // KIB} kB, which is not enough for "
+            f"huge_pages is on, but this host has {pages.total} huge pages of {pages.size // KIB} kB, which is not enough for "
             f"shared_buffers ({wanted // KIB} kB). Set huge_pages: try, or increase vm.nr_hugepages in host_sysctl_extra"
         )
 

@@ -403,7 +403,7 @@ class _Attachment:
                     break
             else:
                 raise Refusal(
-                    f"Replica {follower} on host {self.followers[follower].host} cannot be assigned a primary on another host",
+                    f"Replica {follower} on host {self.followers[follower].host} cannot be assigned to a primary on another host",
                     "Spread the nodes over more hosts.",
                 )
 

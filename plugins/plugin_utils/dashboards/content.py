@@ -50,7 +50,7 @@ OVERVIEW = Dashboard(
         ),
         panel(
             "Backup age",
-            "Time since the last successful PostgreSQL and Valkey backups. Shown only once a backup exists.",
+            "Time since the last successful PostgreSQL and Valkey backups. Empty until a backup exists.",
             (
                 'time() - (max by (engine) (holdfast_backup_last_good_timestamp_seconds{cluster="$cluster"}) > 0)',
                 "{engine}",
@@ -126,7 +126,7 @@ QUERIES = Dashboard(
     (
         panel(
             "Top statements",
-            "Query execution time per second. Run status.yml with status_queries=true to see the SQL for each query ID.",
+            "Time spent executing each query, per second. Run status.yml with status_queries=true to see the SQL for each query ID.",
             (
                 'rate(holdfast_postgresql_statement_seconds_total{cluster="$cluster"}[$window])',
                 "{host} {database} {user} {queryid}",
@@ -254,7 +254,7 @@ ETCD = Dashboard(
     (
         panel(
             "Members with a leader",
-            "Without a leader, etcd cannot commit writes and the PostgreSQL primary steps down.",
+            "Without a leader, etcd cannot commit writes and PostgreSQL cannot fail over.",
             ('etcd_server_has_leader{cluster="$cluster"}', "{host}"),
             kind=BARS,
         ),
@@ -289,7 +289,7 @@ BACKUPS = Dashboard(
     (
         panel(
             "Backup age",
-            "Time since the last successful PostgreSQL and Valkey backups. Shown only once a backup exists.",
+            "Time since the last successful PostgreSQL and Valkey backups. Empty until a backup exists.",
             (
                 'time() - (max by (engine) (holdfast_backup_last_good_timestamp_seconds{cluster="$cluster"}) > 0)',
                 "{engine}",
@@ -298,7 +298,7 @@ BACKUPS = Dashboard(
         ),
         panel(
             "Time since last verification",
-            "Time since the last successful restore drill. Shown only once a backup has been verified.",
+            "Time since the last successful restore drill. Empty until a backup has been verified.",
             (
                 'time() - (max by (engine) (holdfast_backup_last_proved_timestamp_seconds{cluster="$cluster"}) > 0)',
                 "{engine}",

@@ -65,7 +65,7 @@ def plan(hosts: Mapping[str, Host], databases: Iterable[str], defaults: Mapping[
     shared, rest = common(per_host)
     variables.update(shared)
     for name, values in rest.items():
-        text = f"{name} has mismatched settings: {', '.join(sorted(values))}. Use the same ports and pools on all load balancers."
+        text = f"{name} differs from the other load balancers in {', '.join(sorted(values))}. Use the same ports and pools on each."
         notes.append(Note(AREA, "decide", "balancer", text))
     return Part(variables, rest, tuple(dict.fromkeys(notes)))
 

@@ -51,7 +51,7 @@ def conflicts(kit: Plan, inventory: Plan) -> Iterator[str]:
         saved = {entry["name"]: entry for entry in kit[variable]}
         for entry in inventory[variable]:
             if keys := [key for key in IDENTITY if saved.get(entry["name"], entry).get(key) != entry.get(key)]:
-                yield f"It has a different {' and '.join(keys)} for {entry['name']} in {variable}"
+                yield f"The recovery kit has a different {' and '.join(keys)} for {entry['name']} in {variable}"
     for name, value in inventory["secrets"].items():
         if value and kit["secrets"].get(name, value) != value:
             yield (

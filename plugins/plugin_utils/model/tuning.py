@@ -66,7 +66,7 @@ def parameters(machine: Machine, workload: str) -> dict[str, Tuned]:
         "work_mem": _size(
             4, memory // 4 // sorts, profile.work_mem, f"1/4 of the memory, divided among {sorts} concurrent sorts"
         ),
-        "max_parallel_workers": Tuned(_within(2, cpus, 8), "one per core, 2 to 8"),
+        "max_parallel_workers": Tuned(_within(2, cpus, 8), "one per core, with a minimum of 2 and a maximum of 8"),
         "max_parallel_workers_per_gather": query,
         "max_parallel_maintenance_workers": query,
     }
@@ -105,7 +105,7 @@ def _wal(disk: int, profile: _Profile) -> dict[str, Tuned]:
     # Rounded down to a power of two, because file systems that share a pool report a size that varies.
     size = 1 << (disk.bit_length() - 1)
     return {
-        "max_wal_size": _size(256, size // 16, profile.wal, f"1/16 of a WAL disk of at least {size} MiB"),
+        "max_wal_size": _size(256, size // 16, profile.wal, f"1/16 of the WAL disk (rounded down to {size} MiB)"),
         "max_slot_wal_keep_size": _size(256, size // 4, 1 << 18, "1/4 of the WAL disk"),
     }
 

@@ -81,7 +81,7 @@ def _steps(hosts: Sequence[Host], former: str, target: str) -> Iterator[str]:
         if host.release not in (former, target):
             yield (
                 f"{host.name} runs Debian {host.release}, but upgrading to {target} requires {former}. "
-                "Upgrade the cluster without skipping a release"
+                "Upgrade the cluster one release at a time"
             )
 
 

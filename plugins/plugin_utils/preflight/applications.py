@@ -95,6 +95,6 @@ def application_hosts(inventory: Inventory) -> Iterator[Problem]:
                 hosts=(host.name,),
                 subject=f"group {GROUP}",
                 found=f"the host is also in {', '.join(both)}",
-                allowed="application hosts that are separate from the cluster hosts, because the collection installs nothing on them",
+                allowed="separate application and cluster hosts, because the collection installs nothing on application hosts",
                 remedy=f"Remove the host from the {GROUP} group.",
             )

@@ -83,7 +83,7 @@ def first_run(inventory: Inventory) -> Iterator[Problem]:
             hosts=(),
             subject="tls_folder",
             found=f"no CA in {seen[0].value('tls_folder')}, and some hosts were not inspected: {', '.join(unseen)}",
-            allowed="all hosts checked for an existing CA before a new one is created",
+            allowed="a run that checks every host for an existing CA before creating a new one",
             remedy="Restore the cluster's secrets directory, or run the playbook without --limit.",
         )
 

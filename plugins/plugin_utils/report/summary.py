@@ -119,7 +119,7 @@ def _backup(model: Model) -> Iterator[Fact]:
     oldest = min(moment(entry["end"]) or 0 for entry in newest.values() if entry)
     proved = {item["engine"] for answer in model["backup"] for item in answer["summary"] if item["proved"]}
     age = span((moment(model["time"]) or 0) - oldest)
-    yield Fact("Backups", f"at most {age} old", f"{len(proved)} of {len(newest)} backup types passed a restore drill")
+    yield Fact("Backups", f"at most {age} old", f"{len(proved)} of {len(newest)} engines passed a restore drill")
 
 
 @dataclass(frozen=True)

@@ -9,7 +9,7 @@ argument_specs:
     version_added: 0.1.0
     options:
       cluster_name:
-        description: Cluster name, used for the Patroni scope, the etcd cluster token and file paths. You must provide it to confirm C(destroy.yml).
+        description: Cluster name, used for the Patroni scope, the etcd cluster token and file paths. C(destroy.yml) requires this name as confirmation.
         type: str
         default: holdfast
       cluster_address:

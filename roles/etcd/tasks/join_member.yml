@@ -37,7 +37,7 @@
             # Restart to skip systemd's retry delay if earlier start attempts failed.
             restart_on: "{{ [__etcd_join] if __etcd_joined.starts_as | length > 0 else [] }}"
 
-    - name: join_member | Promote the learner to a voting member after synchronization
+    - name: join_member | Promote the learner to a voting member after the initial sync
       holdfast.persistence.etcd_member:
         state: voting
 

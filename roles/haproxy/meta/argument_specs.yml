@@ -40,7 +40,7 @@ argument_specs:
       haproxy_hold:
         description:
           - Maximum number of seconds to hold a new connection while no member is available. Set to 0 to close the connection immediately.
-          - Set this higher than the failover time, so that PgBouncer's connection attempts are delayed instead of failing.
+          - Use a value longer than the failover time, so that PgBouncer's connection attempts wait instead of failing.
           - Defaults to Patroni's ttl + loop_wait + 10.
         type: int
       haproxy_read_only_max_lag:

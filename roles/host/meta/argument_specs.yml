@@ -21,7 +21,7 @@ argument_specs:
         type: bool
         default: false
         version_added: 0.3.0
-        description: Whether preflight accepts Ubuntu 24.04 and 26.04, on which the collection has not been tested.
+        description: Whether preflight accepts Ubuntu 24.04 and 26.04. The collection has not been tested on these releases.
       host_packages_extra:
         type: list
         elements: str

@@ -24,7 +24,7 @@ argument_specs:
         type: str
         default: docs/runbooks
       monitoring_retention_days:
-        description: Number of days that Prometheus retains metrics.
+        description: Number of days to retain metrics in Prometheus.
         type: int
         default: 15
       monitoring_retention_gibibytes:

@@ -134,7 +134,7 @@ argument_specs:
         description:
           - Configures a read-only standby cluster that replicates from the primary at another site. Both sites must use the same PostgreSQL passwords
             and the same CA.
-          - Applies when the cluster is created. Afterward, use C(promote_cluster.yml) and C(demote_cluster.yml) to change the primary site.
+          - Takes effect only when the cluster is created. Afterward, use C(promote_cluster.yml) and C(demote_cluster.yml) to change the primary site.
         type: dict
         default: {}
         options:

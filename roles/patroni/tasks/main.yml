@@ -21,7 +21,7 @@
 - name: Report the steps skipped in check mode
   ansible.builtin.debug:
     msg: >-
-      Patroni is not running on this host yet. Outside check mode, the role would wait for Patroni to start, apply the dynamic configuration, and manage
+      Patroni is not running on this host yet. In a normal run, the role would wait for Patroni to start, apply the dynamic configuration, and manage
       {{ cluster_plan.patroni.roles | length }} users and {{ cluster_plan.patroni.databases | length }} databases.
   tags: [patroni]
   when: ansible_check_mode and __patroni_configured.units['patroni.service'].state != 'active'

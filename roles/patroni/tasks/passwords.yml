@@ -6,7 +6,7 @@
     group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
   register: __patroni_cluster
 
-- name: passwords | Change the passwords on the primary and reload the pools
+- name: passwords | Change the passwords on the primary and reload PgBouncer
   holdfast.persistence.postgresql_passwords:
     users: "{{ lookup('holdfast.persistence._reveal', cluster_plan.patroni.user_passwords) }}"
     login_port: "{{ cluster_plan.ports.postgresql }}"

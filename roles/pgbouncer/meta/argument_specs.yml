@@ -20,7 +20,7 @@ argument_specs:
         default: true
       pgbouncer_admin_users:
         description:
-          - Users besides C(pgbouncer_console) that can access the admin console remotely. They log in with their PostgreSQL passwords.
+          - Users who can access the admin console remotely, in addition to C(pgbouncer_console). They log in with their PostgreSQL passwords.
           - The local C(pgbouncer) user always has access.
         type: list
         elements: str
@@ -192,7 +192,7 @@ argument_specs:
         type: int
         default: 3600
         description:
-          - Maximum time, in seconds, to drain the old PgBouncer process after an update. Remaining clients are then disconnected at the end
+          - Maximum time, in seconds, to wait for the old PgBouncer process to drain after an update. Remaining clients are then disconnected at the end
             of their current transaction. C(switchover.yml) cannot run during this period, because it cannot pause these clients.
           - PgBouncer 1.18 on Debian 12 does not support draining and disconnects clients immediately.
       pgbouncer_log_connections:

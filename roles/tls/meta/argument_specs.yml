@@ -21,7 +21,7 @@ argument_specs:
         type: path
         default: "{{ cluster_secrets_dir }}/tls"
         description:
-          - Directory on the controller that contains C(ca.crt) and the C(hosts/<host>/<service>.pem) files, each with a private key and certificate.
+          - Directory on the controller that contains C(ca.crt) and the C(hosts/<host>/<service>.pem) files. Each PEM file holds a private key and certificate.
             The services are C(etcd), C(etcd-client), C(postgresql), C(pgbouncer), C(haproxy), C(valkey), C(pgbackrest), C(backup), C(monitoring) and
             C(exporter). For the PostgreSQL users C(replicator), C(rewinder) and C(dumper), replace C(<service>) with the user name.
           - C(clients-ca.crt) is the CA for users and applications. Certificates issued by this CA are not accepted for connections between members.

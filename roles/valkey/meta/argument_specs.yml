@@ -16,7 +16,7 @@ argument_specs:
       valkey_mode:
         description:
           - V(cluster) shards the keys across at least three primaries.
-          - V(replication) runs one primary, a replica on every other host, and a Sentinel on each host. Most job queues need this mode.
+          - V(replication) runs one primary, a replica on each of the remaining hosts, and a Sentinel on every host. Most job queues need this mode.
           - Set this in the C(all) group. Changing the mode requires a backup and restore.
         type: str
         choices: [cluster, replication]
@@ -46,7 +46,7 @@ argument_specs:
             description: Hash slots pinned to the instance when it is a primary, for example V(0-99 1000).
             type: str
           state:
-            description: V(absent) migrates the instance's slots to other nodes and removes it from the cluster. The server keeps running.
+            description: V(absent) removes the instance from the cluster after migrating its slots to other nodes. The server keeps running.
             type: str
             choices: [present, absent]
           settings:

@@ -405,7 +405,7 @@ def test_a_restore_that_lost_the_cluster_says_what_it_keeps(
         assert (
             kept
             and f"{', '.join(kept)} will keep running for up to 6 h so that the restore can resume. "
-            "To stop them, revert with action=rollback"
+            "To stop them, roll back the restore with action=rollback"
             in str(failed.value)
         )
         for path in kept:

@@ -202,7 +202,7 @@ def leaving(folder: str) -> Iterator[None]:
         hours = restore_source.KEEP_SECONDS // 3600
         remedy = (
             f"The temporary servers in {', '.join(left)} will keep running for up to {hours} h so that the restore can resume. "
-            "To stop them, revert with action=rollback"
+            "To stop them, roll back the restore with action=rollback"
         )
         raise Refusal(str(error).rstrip("."), remedy) from error
 

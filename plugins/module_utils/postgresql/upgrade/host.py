@@ -117,7 +117,7 @@ class Host:
         noted = steps.is_noted(self.state)
         if noted and steps.is_copy(self.state) and not copy:
             return [
-                f"{new} contains data from a logical replication upgrade. To remove the data, run with upgrade_action=rollback"
+                f"{new} contains data from a logical replication upgrade. To remove it, run the playbook with upgrade_action=rollback"
             ]
         if not noted and os.path.exists(self.state.get("kept", "")):
             return [

@@ -63,7 +63,7 @@ def stop(host: Host, position: str, patience: float, *, disable: bool = False) -
     if control["Database cluster state"] not in SHUT_DOWN:
         raise Refusal(
             f"{host.old.data_dir} was not shut down cleanly",
-            "Run with upgrade_action=rollback, then restart the upgrade",
+            "Run the playbook with upgrade_action=rollback, then restart the upgrade",
         )
     last = control["Latest checkpoint location"]
     # This is the only way to detect a replica that missed WAL. Data built from its files would silently diverge.

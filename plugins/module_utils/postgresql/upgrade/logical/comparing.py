@@ -68,7 +68,7 @@ def _is_equal(old: Server, new: Server, table: Table, deadline: float, catch_up:
             raise Refusal(
                 f"{table.name} in {table.database} differs between the new server (row count and checksum: {there}) "
                 f"and the old server ({before})",
-                "Run with upgrade_action=rollback, then restart the upgrade",
+                "Run the playbook with upgrade_action=rollback, then restart the upgrade",
             )
         before = now
     return False
