@@ -277,14 +277,14 @@ def outages(operations: Iterable[Operation], threshold: float = 1.0) -> list[Out
 
 def longest_gap(operations: Iterable[Operation], start: float, end: float) -> float:
     """Return the longest gap between acknowledgments that overlaps the window, on the worst-affected route or shard."""
-    parts: dict[str, list[float]] = defaultdict(list)
-    for operation in operations:
-        if operation.acknowledged:
-            parts[part_of(operation)].append(operation.end)
+    parts: dict[str, list[Operation]] = defaultdict(list)
+    for operation in sorted(operations, key=lambda o: o.end):
+        parts[part_of(operation)].append(operation)
     gaps = [
         later - earlier
-        for times in parts.values()
-        for earlier, later in pairwise(sorted(times))
+        for attempts in parts.values()
+        # The last attempt ends an outage that is still in progress.
+        for earlier, later in pairwise(o.end for o in attempts if o.acknowledged or o is attempts[-1])
         if later > start and earlier < end
     ]
     return max(gaps, default=max(0.0, end - start))

@@ -216,8 +216,7 @@ def record(
         "recovering": trials[0].recovering,
         "skipped": {trial.fault: trial.skipped for trial in trials if trial.skipped},
         "problems": sorted({trial.problem for trial in trials if trial.problem}),
-        "violations": [asdict(violation) for violation in violations[:20]],
-        "violations_count": len(violations),
+        "violations": [asdict(violation) for violation in violations],
         "gaps": {
             route: round(max(trial.gaps.get(route, 0.0) for trial in trials), 1)
             for route in sorted({route for trial in trials for route in trial.gaps})

@@ -203,3 +203,9 @@ def test_a_writer_that_met_a_read_only_server_is_a_broken_promise() -> None:
 def test_every_error_is_counted_by_its_sqlstate() -> None:
     seen = [op(1), op(2, NO, state="40001"), op(3, OPEN, problem="OSError"), op(4, OPEN, problem="x", state="57P01")]
     assert checker.states(seen) == {"40001": 1, "none": 1, "57P01": 1}
+
+
+def test_outage_of_a_shard_that_never_recovers_lasts_until_the_last_attempt() -> None:
+    operations = [op(at=t / 10, route="valkey", shard=0) for t in range(50)]
+    operations += [op(at=1.0, route="valkey", shard=1), op(at=4.5, route="valkey", shard=1, outcome=NO)]
+    assert checker.longest_gap(operations, 0.0, 5.0) == pytest.approx(3.5)

@@ -71,3 +71,9 @@ def test_the_summary_counts_over_all_schedules_and_names_those_that_failed() -> 
 
 def test_results_that_do_not_exist_yet_are_none(tmp_path: Path) -> None:
     assert report.records(tmp_path / "results.jsonl") == []
+
+
+def test_summary_counts_every_violation() -> None:
+    violations = [Violation("lost", "set", "x")] * 30 + [Violation("two writers", "postgresql", "x")]
+    text = report.summary([a_record(1, violations)])
+    assert "with WAIT) | 30 |" in text and "Split-brain incidents | 1 |" in text
