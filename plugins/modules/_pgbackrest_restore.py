@@ -250,7 +250,7 @@ summary:
   returned: O(step=plan), and O(step=preview) if a suitable backup exists
   sample: Restoring node1 to latest from backup 20261126-041243F on timeline 1.
 problem:
-  description: Error message explaining why this host cannot restore any backup from O(sources). The result may differ on other hosts.
+  description: Error message explaining why this host cannot restore any backup in O(sources). The result may differ on other hosts.
   type: str
   returned: O(step=preview) if no suitable backup exists
   sample: The repositories contain no backup of this cluster
@@ -436,7 +436,7 @@ def guard(module: AnsibleModule, local: LocalHost) -> dict[str, Any]:
     if backups and not params["new_cluster"]:
         newest = max(backups, key=lambda backup: backup.stop)
         raise Refusal(
-            f"The PostgreSQL hosts have no data, but repository {newest.repository} contains backups of the cluster {params['stanza']} "
+            f"The PostgreSQL hosts have no data, but repository {newest.repository} contains backups of cluster {params['stanza']} "
             f"(the newest is {newest.label}). No new cluster was created",
             f"To rebuild the whole cluster from these backups, run disaster_recovery.yml -e confirm_restore={params['stanza']}. "
             "If Valkey still has its data, run restore_postgresql.yml, then rerun site.yml. "

@@ -14,8 +14,8 @@ version_added: 0.3.0
 author: The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - PostgreSQL checks a role's login privilege only at connection time, so existing sessions stay open after C(NOLOGIN) and even after
-    C(DROP ROLE).
+  - PostgreSQL checks a role's login privilege only at connection time, so existing sessions stay open after the role is set to
+    C(NOLOGIN), and even after C(DROP ROLE).
   - Run this module on the primary first, and then on every replica.
 options:
   locked: {description: Users to set to C(NOLOGIN)., type: list, elements: str, default: []}
