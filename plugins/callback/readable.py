@@ -16,6 +16,7 @@ description:
   - The default callback prints an error twice, first with an excerpt of the playbook and then as part of the task result.
     This callback prints only the error message and, if a command failed, its output.
     Repeated errors are shortened to one line per host.
+  - If O(display_skipped_hosts=false), the heading of a play is omitted when all of its tasks are skipped.
   - All other output is unchanged. Run with C(-v) to see the full result of a failed task.
 extends_documentation_fragment:
   - ansible.builtin.default_callback
@@ -43,13 +44,30 @@ def error_text(result: Mapping[str, Any]) -> str:
 
 
 class CallbackModule(DefaultCallback):
-    """Overrides the failure events of the default callback."""
+    """Overrides the play headings and failure events of the default callback."""
 
     CALLBACK_NAME = "holdfast.persistence.readable"
 
     def __init__(self) -> None:
         super().__init__()
         self._reported = ("", "")
+        self._heading_pending = False
+
+    def v2_playbook_on_play_start(self, play: Any) -> None:
+        """Defer the heading until the play has output, because it would suggest that a skipped step had run."""
+        self._play, self._heading_pending = play, True
+        if self.get_option("display_skipped_hosts"):
+            self._print_play_heading()
+
+    def v2_playbook_on_no_hosts_matched(self) -> None:
+        """Report a play that has no hosts."""
+        self._print_play_heading()
+        super().v2_playbook_on_no_hosts_matched()
+
+    def v2_playbook_on_include(self, included_file: Any) -> None:
+        """Report an included file."""
+        self._print_play_heading()
+        super().v2_playbook_on_include(included_file)
 
     def v2_runner_on_failed(self, result: Any, ignore_errors: bool = False) -> None:
         """Report a failed task. The items of a loop have already been reported."""
@@ -73,6 +91,15 @@ class CallbackModule(DefaultCallback):
             self._report(result, f"fatal: [{self.host_label(result)}]: UNREACHABLE!{ignored}")
         else:
             super().v2_runner_on_unreachable(result)
+
+    def _print_play_heading(self) -> None:
+        if self._heading_pending:
+            self._heading_pending = False
+            super().v2_playbook_on_play_start(self._play)
+
+    def _print_task_banner(self, task: Any) -> None:
+        self._print_play_heading()
+        super()._print_task_banner(task)
 
     def _is_plain(self, result: Any) -> bool:
         # Ansible removes the message from the result of a no_log task, so the default callback handles those.

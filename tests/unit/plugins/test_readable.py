@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The output of failed tasks with the recommended ansible.cfg."""
+"""The output of failed tasks and skipped plays with the recommended ansible.cfg."""
 
 from __future__ import annotations
 
@@ -12,7 +12,16 @@ import pytest
 from harness import BIN, ROOT, playbook
 
 PLAY = r"""
-- hosts: all
+- name: Skipped play
+  hosts: all
+  gather_facts: false
+  tasks:
+    - fail:
+      when: false
+- name: Play without hosts
+  hosts: all:!all
+- name: Failing play
+  hosts: all
   gather_facts: false
   connection: local
   tasks:
@@ -57,6 +66,11 @@ def test_error_is_printed_once_as_plain_text(output: str, line: str) -> None:
 def test_every_failed_host_is_named(output: str) -> None:
     assert all(f"fatal: [{host}]" in output for host in ("one", "two", "secret", "command"))
     assert "failed: [loop] (item=bad)" in output
+
+
+def test_play_heading_is_omitted_if_all_tasks_are_skipped(output: str) -> None:
+    headings = [line.rstrip("* ") for line in output.splitlines() if line.startswith(("PLAY [", "TASK ["))]
+    assert headings[:4] == ["PLAY [Play without hosts]", "PLAY [Failing play]", "TASK [fail]", "TASK [assert]"]
 
 
 def test_no_log_hides_the_command_output(output: str) -> None:
