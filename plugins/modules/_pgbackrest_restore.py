@@ -333,7 +333,7 @@ def plan(module: AnsibleModule, local: LocalHost) -> dict[str, Any]:
         kept = (
             "This restore cannot be rolled back."
             if state.delta
-            else f"The current data will be preserved as *.before-{state.id}."
+            else f"Any existing data will be preserved as *.before-{state.id}."
         )
         summary = (
             f"Finishing restore {state.id}. The cluster is already accepting connections."

@@ -45,7 +45,7 @@ UNKNOWN_POSITION = 2**63
 RECOVERY_POINT = "recovery-point"
 _REPLAYED = (
     "SELECT 'LSN ' || pg_last_wal_replay_lsn() || "
-    "coalesce(', last commit at ' || pg_last_xact_replay_timestamp(), ', with no commits after the start of the backup')"
+    "coalesce(', last commit at ' || pg_last_xact_replay_timestamp(), '; the replayed WAL contained no commits')"
 )
 _AS_USER = ("setpriv", f"--reuid={USER}", f"--regid={USER}", "--init-groups", "--pdeathsig=KILL", "--")
 _ARCHIVING = re.compile(r"^\s*(archive_(?:mode|command|library))\b.*\n?", re.MULTILINE | re.IGNORECASE)
