@@ -1432,7 +1432,7 @@ releases:
         - Monitoring - detect configuration drift, missing firewall rules, unusable
           backups, and Valkey primaries that reject writes.
         - Output - the ``holdfast.persistence.readable`` callback prints each error
-          once, as plain text.
+          once, as plain text, and omits the headings of skipped plays.
         - PostgreSQL - add tuning profiles (``patroni_workload``), the ``remote_apply``
           mode, reporting replicas and user removal.
         - PostgreSQL - load ``pg_stat_statements``, log slow statements, and report
