@@ -38,7 +38,7 @@ EXCLUDED = (
 )
 CODE = re.compile(
     r"`[^`\n]*`|\b[A-Z]{1,2}\([^)\n]*\)|\]\([^)\n]*\)|\{\{.*?\}\}|\{%.*?%\}|\{\w+(?:!r)?\}"  # Markup and placeholders.
-    r"|['\"]\w+['\"]|\w+: (?:null|\{)|^ *choices: .*|holdfast-backup \w+"  # Values and subcommands.
+    r"|['\"]\w+['\"]|\w+: (?:null|\{)|^ *choices: .*"  # Values.
     r"|[\w$-]*(?:[./$-]\w+)+|\w+[(=\[]|^[ -]*\w+(?:, \w+)*:(?!\w)"  # Paths, options, calls and keys.
     r"|(?i:certificate authorit\w+)"
 )
