@@ -156,7 +156,7 @@ argument_specs:
           locked:
             description:
               - Whether the bucket uses versioning and object lock to retain deleted or overwritten objects (docs/backup.md). Preflight issues a warning
-                unless this is V(true).
+                unless this is V(true). The lock itself is not verified.
             type: bool
           rate:
             description: Maximum upload rate in bytes per second, such as V(5M). Unlimited by default.

@@ -48,7 +48,9 @@ argument_specs:
             type: str
             no_log: true
           locked:
-            description: Whether the object store retains deleted or overwritten objects (docs/backup.md). Preflight issues a warning unless this is V(true).
+            description: >-
+              Whether the object store retains deleted or overwritten objects (docs/backup.md). Preflight issues a warning unless this is V(true).
+              The lock itself is not verified.
             type: bool
           retention_full:
             description: >-
