@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from ...module_utils.kernel.reboot import REQUEST, REQUESTED
+from ...module_utils.kernel.reboot import REQUEST
 from ..contract.hosts import select
 from .run import Run, steps
 
@@ -19,8 +19,8 @@ def decide(run: Run, host: str) -> dict[str, Any]:
     """
     plan, hosts = run.of(host, "cluster_plan"), select(["all"], run.groups)
     reasons = {name: list(run.of(name, "state").get("reboot", ())) for name in hosts}
-    # If an interrupted run left reboot requests behind, a forced run resumes it.
-    if run.options["reboot_force"] and not any(REQUESTED in found for found in reasons.values()):
+    # Requests left by an interrupted run may be months old, so they must not narrow a forced run.
+    if run.options["reboot_force"]:
         reasons = {name: [*found, "reboot_force is set"] for name, found in reasons.items()}
     can_switch = len(run.members) > 1 and len(plan["patroni"]["candidates"]) > 1
     leader = run.first("cluster", "leader").get("leader") if can_switch else None

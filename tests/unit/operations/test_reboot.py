@@ -58,9 +58,9 @@ def test_each_host_reboots_once_and_the_primary_last(needs: set[str], leader: st
 
 
 @given(st.sets(HOST, min_size=1), st.booleans())
-def test_interrupted_run_continues_with_the_remaining_hosts(remaining: set[str], force: bool) -> None:
+def test_interrupted_run_continues_with_the_remaining_hosts_unless_forced(remaining: set[str], force: bool) -> None:
     found = decide(dict.fromkeys(remaining, REQUESTED), force=force)
-    assert {*found["first"], *found["last"]} == remaining
+    assert {*found["first"], *found["last"]} == (set(HOSTS) if force else remaining)
 
 
 def test_single_host_has_nothing_to_move() -> None:
