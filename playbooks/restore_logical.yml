@@ -22,7 +22,8 @@
   strategy: ansible.builtin.linear
   become: true
   vars:
-    __program_request:
+    __program_request: "{{ __restore_request | combine(__restore_users if __options.restore_kind == 'globals' else {}) }}"
+    __restore_request:
       source: "{{ __options.restore_source }}"
       database: "{{ __options.restore_database }}"
       into: "{{ __options.restore_into }}"
@@ -37,6 +38,9 @@
       system_identifier: "{{ __options.restore_system_identifier }}"
       parallel: "{{ __options.restore_parallel }}"
       timeout: "{{ __options.restore_timeout }}"
+    __restore_users:
+      declared_passwords: "{{ lookup('holdfast.persistence._reveal', cluster_plan.patroni.declared_passwords) if __options.restore_kind == 'globals' else {} }}"
+      absent_users: "{{ cluster_plan.patroni.absent_users }}"
   tasks:
     - name: Run the logical restore
       ansible.builtin.import_tasks: _common/tasks/run_backup_program.yml

@@ -35,7 +35,7 @@ argument_specs:
         type: str
         default: ""
       restore_replace:
-        description: Whether to replace existing objects.
+        description: Whether to replace existing objects. For roles, this applies only to those that are not in the inventory.
         type: bool
         default: false
       restore_type:

@@ -35,6 +35,11 @@ options:
         description: Plaintext password or precomputed SCRAM verifier.
         type: str
         required: true
+  skip_missing:
+    description: Whether to skip roles that do not exist instead of failing.
+    type: bool
+    default: false
+    version_added: 0.4.0
   login_unix_socket:
     description: Directory containing the PostgreSQL Unix socket.
     type: path
@@ -219,6 +224,9 @@ def run(module: AnsibleModule, driver: Any) -> dict[str, object]:
     requested = {user["name"]: user["password"] for user in params["users"]}
     connection = login(params)
     with connection.cursor() as cursor:
+        if params["skip_missing"]:
+            cursor.execute("SELECT rolname FROM pg_catalog.pg_roles WHERE rolname = ANY(%s)", (list(requested),))
+            requested = {name: requested[name] for (name,) in cursor.fetchall()}
         changes = differing(cursor, requested, module.check_mode)
         if module.check_mode:
             return {"changed": bool(changes), "changed_users": changes, "learnt": []}
@@ -259,6 +267,7 @@ def main() -> None:
     module = AnsibleModule(
         argument_spec={
             "users": {"type": "list", "elements": "dict", "required": True, "options": user},
+            "skip_missing": {"type": "bool", "default": False},
             "login_unix_socket": {"type": "path", "default": "/var/run/postgresql"},
             "login_port": {"type": "int", "default": 5432},
             "login_user": {"type": "str", "default": "postgres"},

@@ -89,6 +89,19 @@ def test_schema_data_and_roles_are_restored_separately(lab: Lab, original: str) 
     lab.connect().close()
 
 
+def test_restored_roles_keep_the_passwords_of_the_inventory(lab: Lab) -> None:
+    lab.sql("CREATE ROLE clerk LOGIN; ALTER ROLE orderuser PASSWORD 'before the rotation'")
+    backups.run(lab, *job("logical", sections=["globals"], source="primary"))
+    password = lab.secret("postgresql_user_orderuser")
+    lab.sql(f"DROP ROLE clerk; ALTER ROLE orderuser PASSWORD '{password}'")
+    stored = "SELECT xmin, rolpassword FROM pg_authid WHERE rolname = 'orderuser'"
+    before = lab.sql(stored)
+    assert password not in lab.play("restore_logical", restore_kind="globals", restore_replace=True).stdout
+    assert lab.sql(stored) == before
+    assert lab.sql("SELECT rolcanlogin FROM pg_roles WHERE rolname = 'clerk'") == "t"
+    lab.connect().close()
+
+
 @pytest.mark.usefixtures("original")
 def test_database_is_restored_to_a_time_from_a_physical_backup(lab: Lab) -> None:
     def restore(target: str, **options: Any) -> str:

@@ -50,6 +50,19 @@
       ansible.builtin.include_tasks: ../../_common/tasks/start_member.yml
       when: "'restart_old' in __upgrade.steps and inventory_hostname == __upgrade.rollback_leader"
 
+    # The old data has the passwords from before the upgrade. After a rotation, neither replicas nor applications could log in.
+    - name: Set the current passwords
+      holdfast.persistence.postgresql_passwords:
+        users: "{{ lookup('holdfast.persistence._reveal', cluster_plan.patroni.user_passwords) }}"
+        login_port: "{{ cluster_plan.ports.postgresql }}"
+        skip_missing: true
+      register: __upgrade_passwords
+      # The server is read-only until Patroni has promoted it.
+      until: __upgrade_passwords is succeeded
+      retries: 60
+      delay: 1
+      when: "'finish_rollback' in __upgrade.steps and inventory_hostname == __upgrade.rollback_leader"
+
     - name: Start the replicas
       ansible.builtin.include_tasks: ../../_common/tasks/start_member.yml
       when: "'restart_old' in __upgrade.steps and inventory_hostname != __upgrade.rollback_leader"

@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -145,11 +145,12 @@ def property_statements(name: str, properties: Mapping[str, Any]) -> list[str]:
     return statements
 
 
-def role_statements(text: str, known: set[str]) -> tuple[list[str], list[str]]:
+def role_statements(text: str, known: set[str], skipped: Collection[str] = ()) -> tuple[list[str], list[str]]:
     """Return the statements to apply from a globals dump, and the names of the missing roles.
 
-    Existing roles receive the password, attributes and memberships from the dump. The cluster's internal users are skipped, as are
-    tablespaces, whose directories are host-specific.
+    known names the existing roles. They receive the password, attributes and memberships from the dump. Roles in skipped are neither
+    created nor changed, except that they regain their memberships in the roles that are created. The cluster's internal users are
+    always skipped, as are tablespaces, whose directories are host-specific.
     """
     statements, made = [], []
     for line in text.splitlines():
@@ -163,7 +164,11 @@ def role_statements(text: str, known: set[str]) -> tuple[list[str], list[str]]:
                 continue
             # Filter by grantee so that the memberships of internal users remain unchanged.
             names = {unquoted(grant[2])}
-        if names & own_users.POSTGRESQL:
+        # pg_dumpall creates all roles before it grants any.
+        granted = unquoted(grant[1]) if grant else ""
+        if names & own_users.POSTGRESQL or ({*names, granted} & set(skipped)) - known:
+            continue
+        if names & set(skipped) and granted not in made:
             continue
         if match[1] == "CREATE ROLE":
             if names & known:

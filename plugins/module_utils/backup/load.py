@@ -14,6 +14,7 @@ from functools import partial
 from typing import Any
 
 from ..own_users import RESTORER
+from ..postgresql import scram
 from ..postgresql.sql import PSQL_OPTIONS, conninfo, identifier, literal, qualified
 from ..progress.command import run_program
 from ..refusal import Refusal
@@ -332,12 +333,25 @@ WHERE d.refobjid = {table}::regclass AND d.classid = 'pg_rewrite'::regclass AND 
 """
 
 
-def load_roles(server: Server, path: str, check: bool) -> dict[str, Any]:
-    """Restore the roles in a globals dump and return those that were missing. Raises Refusal."""
+def load_roles(server: Server, desired: DesiredState, path: str, check: bool) -> dict[str, Any]:
+    """Restore the roles in a globals dump in one transaction, and return those that were missing. Raises Refusal.
+
+    The inventory wins over the dump. Its existing users are not changed, its missing users get their current passwords, and the users that
+    it removes are not created. Other existing roles may have been locked or given a new password, and are overwritten only on request.
+    """
     with open(path, encoding="utf-8") as file:
         text = file.read()
     known = set(server.query("SELECT rolname FROM pg_roles").splitlines())
-    statements, made = role_statements(text, known)
+    passwords = desired.declared_passwords
+    skipped = {*(known & passwords.keys() if desired.replace else known), *desired.absent_users}
+    statements, made = role_statements(text, known, skipped)
+    statements += [
+        f"ALTER ROLE {identifier(name)} PASSWORD {literal(scram.new_verifier(passwords[name]))};"
+        for name in made
+        if name in passwords
+    ]
+    kept = [name for name in role_statements(text, set())[1] if name in skipped - {*passwords, *desired.absent_users}]
+    warning = f"These roles already exist and were not overwritten: {', '.join(kept)}. To overwrite them, set restore_replace=true."
     if not check and statements:
         server.query("BEGIN;\n" + "\n".join(statements) + "\nCOMMIT;")
-    return {"roles": made}
+    return {"roles": made, "warnings": [warning] if kept else []}

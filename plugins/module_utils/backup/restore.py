@@ -38,7 +38,7 @@ def run(context: Context, desired: DesiredState, check: bool = False) -> dict[st
         raise Refusal(f"{found.path} no longer has a manifest. Choose another backup")
     done = {"label": found.label, "from": found.path, "primary": leader.name, "check": check}
     if desired.kind == "globals":
-        return {**done, **load_roles(server, os.path.join(found.path, logical.GLOBALS), check)}
+        return {**done, **load_roles(server, desired, os.path.join(found.path, logical.GLOBALS), check)}
     folder = os.path.join(found.path, logical.DUMP)
     loaded = load(server, desired, folder, found.manifest.extras.get("properties") or {}, check)
     unlogged = found.manifest.extras.get("unlogged") or []

@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -23,7 +23,8 @@ class DesiredState:
     source is `logical` or `physical`. label selects the backup and defaults to the newest. database is the source database (empty for
     roles), and into is the target database. tables optionally limits the restore to these schema-qualified names. replace allows existing
     objects to be replaced. type, target, timeline and system_identifier apply to physical restores, as in restore_postgresql.yml.
-    password is the restore role's password.
+    password is the restore role's password. declared_passwords maps the inventory's users to their passwords, and absent_users names
+    the users that it removes.
     """
 
     source: str
@@ -41,6 +42,8 @@ class DesiredState:
     parallel: int = 2
     timeout: int = 3600
     password: str = field(default="", repr=False)
+    declared_passwords: Mapping[str, str] = field(default_factory=dict, repr=False)
+    absent_users: Sequence[str] = ()
 
 
 def parse_desired(content: Mapping[str, Any]) -> DesiredState:

@@ -114,6 +114,7 @@ def plan(cluster: Cluster, host: Host) -> Plan:
         "connection": connection(host),
         "urls": cluster.urls(host, "postgresql", "patroni"),
         "declared_passwords": passwords,
+        "absent_users": list(host.declared.absent),
         "zones": {name: cluster.hosts[name]["cluster_zone"] for name in members},
         "healthy": {"members": members, "minimum_synchronous": synchronous, "maximum_lag": 16 << 20},
         "tags": {**host["patroni_tags"], **(REPORTING_TAGS if host["patroni_reporting"] else {})},
@@ -465,7 +466,6 @@ def _objects(cluster: Cluster, host: Host) -> Plan:
         "role_settings": role_settings,
         "setting_names": [[one.database, one.role, one.name] for one in defaults.requested(databases, role_settings)],
         "locked_users": [user["name"] for user in users if "NOLOGIN" in map(str.upper, user.get("flags") or ())],
-        "absent_users": list(host.declared.absent),
         "pools": {
             "hosts": {
                 name: one
