@@ -128,17 +128,7 @@
   ansible.builtin.import_playbook: _site/record_state.yml
 
 - name: Check for failures before deleting the previous clone's data
-  hosts: postgresql:backup
-  gather_facts: false
-  strategy: ansible.builtin.linear
-  tasks:
-    - name: Check that no host has failed
-      ansible.builtin.fail:
-        msg: "The clone failed on {{ __clone_failed | join(', ') }}. Fix the error above, then rerun the playbook."
-      run_once: true
-      when: __clone_failed | length > 0
-      vars:
-        __clone_failed: "{{ (groups['postgresql'] + groups['backup'] | default([])) | difference(ansible_play_hosts) }}"
+  ansible.builtin.import_playbook: _common/require_no_failures.yml
 
 - name: Finish the clone
   hosts: postgresql

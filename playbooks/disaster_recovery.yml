@@ -118,6 +118,9 @@
 
 - name: Restore PostgreSQL
   ansible.builtin.import_playbook: _restore_postgresql/restore.yml
+  vars:
+    # A recovery never replaces data, so a rerun can only mean to resume. The report says so.
+    __restore_unfinished: auto
   when: "'postgresql' in lookup('holdfast.persistence._decide', 'disaster_recovery').steps"
 
 - name: Mark PostgreSQL as restored
@@ -197,7 +200,8 @@
     - name: Report the recovery points
       ansible.builtin.debug:
         msg:
-          postgresql: "{{ __recovery.record.postgresql.point }}"
+          postgresql: >-
+            {{ __recovery.record.postgresql.point }}{{ '' if __recovery.has_restored else '. Restored by an earlier run; this run kept the current data' }}
           valkey: "{{ __recovery.record.valkey | default('not restored') }}"
           warnings: "{{ __recovery.record.valkey_backup.warnings | default([]) }}"
           applications: >-

@@ -23,6 +23,9 @@
 - name: Back up the restored cluster
   ansible.builtin.import_playbook: _restore_postgresql/back_up.yml
 
+- name: Check for failures before finishing the restore
+  ansible.builtin.import_playbook: _common/require_no_failures.yml
+
 - name: Finish the restore
   hosts: "postgresql{{ ':!__left_out' if '__left_out' in groups else '' }}"
   gather_facts: false
@@ -62,7 +65,8 @@
     - name: Show the restore result
       ansible.builtin.debug:
         msg: >-
-          PostgreSQL was restored to {{ __restore_served.recovery_point }}.
+          {{ 'PostgreSQL was restored to' if __restore_steps is contains 'restore'
+             else 'This run restored no data. It finished the earlier restore ' ~ __restore_state.id ~ ' to' }} {{ __restore_served.recovery_point }}.
           After you have verified the data, rerun the playbook with -e restore_action=cleanup to delete any previous data directories.
       when: __options.restore_action == 'restore' and __restore_served.recovery_point | default('') is truthy
 

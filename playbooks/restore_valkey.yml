@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Restores Valkey from the backup host, regardless of the current shard count: `-e confirm_restore=<cluster_name>`. restore_label selects the backup
 # (default: the latest valid one), and restore_existing (refuse, replace or flush) controls how existing keys are handled.
-# Use --check for a dry run and `-e restore_action=rollback` to roll back. Rerun the playbook to resume after an interruption.
+# Use --check for a dry run and `-e restore_action=rollback` to roll back. After an interruption, add `-e restore_unfinished=resume`.
 - name: Validate playbook variables
   ansible.builtin.import_playbook: _common/contract.yml
   vars:
@@ -43,6 +43,7 @@
         label: "{{ __options.restore_label }}"
         action: "{{ __options.restore_action }}"
         existing: "{{ __options.restore_existing }}"
+        unfinished: "{{ __options.restore_unfinished }}"
         compare: "{{ __options.restore_compare }}"
       register: __restore
 

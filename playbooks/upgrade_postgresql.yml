@@ -175,6 +175,24 @@
   ansible.builtin.import_playbook: _site/schedule.yml
   when: "'reconfigure_backups' in lookup('holdfast.persistence._decide', 'postgresql_upgrade').steps"
 
+# The new version needs statistics even if the backup has failed.
+- name: Collect statistics
+  hosts: postgresql
+  gather_facts: false
+  strategy: ansible.builtin.linear
+  become: true
+  module_defaults:
+    holdfast.persistence._postgresql_upgrade: *where
+  tasks:
+    - name: Collect the statistics that pg_upgrade does not transfer
+      holdfast.persistence._postgresql_upgrade:
+        step: statistics
+      register: __upgrade_statistics
+      when: "'analyze' in lookup('holdfast.persistence._decide', 'postgresql_upgrade').steps"
+
+- name: Check for failures before finishing the upgrade
+  ansible.builtin.import_playbook: _common/require_no_failures.yml
+
 - name: Finish the upgrade
   hosts: postgresql
   gather_facts: false
@@ -194,12 +212,6 @@
     - name: Finish the upgrade
       when: "'finish' in __upgrade.steps"
       block:
-        - name: Collect the statistics that pg_upgrade does not transfer
-          holdfast.persistence._postgresql_upgrade:
-            step: statistics
-          register: __upgrade_statistics
-          when: "'analyze' in __upgrade.steps"
-
         - name: Record that the upgrade is complete
           holdfast.persistence._postgresql_upgrade:
             step: done

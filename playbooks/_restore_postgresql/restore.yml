@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 # The state machine in pgbackrest/steps.py decides which host runs which step. The tasks below follow its order.
-# __restore_clone contains the additional module options for a clone.
+# __restore_clone contains the additional module options for a clone. __restore_unfinished overrides restore_unfinished.
 - name: Restore PostgreSQL
   hosts: "postgresql{{ ':!__left_out' if '__left_out' in groups else '' }}"
   gather_facts: false
@@ -70,6 +70,7 @@
         hosts: "{{ ansible_play_hosts_all | map('extract', hostvars, ['__restore_inspected', 'host']) }}"
         absent: "{{ __restore_absent }}"
         delta: "{{ __options.restore_delta }}"
+        unfinished: "{{ __restore_unfinished | default(__options.restore_unfinished) }}"
         request:
           type: "{{ __options.restore_type }}"
           target: "{{ __options.restore_target }}"
@@ -120,6 +121,7 @@
             step: "{{ __restore_steps | select('in', ['stop_primary', 'restore', 'verify', 'reset_dcs']) }}"
             probes: "{{ __options.restore_probes }}"
             users: "{{ lookup('holdfast.persistence._reveal', cluster_plan.patroni.user_passwords) }}"
+            locked_users: "{{ cluster_plan.patroni.locked_users + cluster_plan.patroni.absent_users }}"
           when: "'restore' in __restore_steps and 'verify' in __restore_steps and 'reset_dcs' in __restore_steps"
 
         - name: Roll back to the original data

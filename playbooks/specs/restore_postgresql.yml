@@ -16,6 +16,13 @@ argument_specs:
         type: str
         choices: [restore, rollback, cleanup]
         default: restore
+      restore_unfinished:
+        description: >-
+          What to do if an earlier restore is unfinished and clients may have changed the data since. Use resume to finish it and keep the changes,
+          or restart to restore the data again.
+        type: str
+        choices: [fail, resume, restart]
+        default: fail
       restore_type:
         description: Recovery target type.
         type: str

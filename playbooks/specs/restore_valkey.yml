@@ -5,7 +5,7 @@ argument_specs:
     short_description: Restore the Valkey cluster from a backup
     description:
       - The cluster does not need to have the same number of shards as the backup.
-      - Rerun the playbook to resume after an interruption.
+      - To resume after an interruption, rerun the playbook with restore_unfinished=resume.
       - Use --check for a dry run.
     options:
       confirm_restore:
@@ -17,6 +17,13 @@ argument_specs:
         type: str
         choices: [restore, rollback]
         default: restore
+      restore_unfinished:
+        description: >-
+          What to do if an earlier restore is unfinished and clients may have changed the data since. Use resume to finish it and keep the changes,
+          or restart to restore the data again.
+        type: str
+        choices: [fail, resume, restart]
+        default: fail
       restore_label:
         description: Label of the backup to restore. Defaults to the latest valid backup. An interrupted restore resumes with its original backup.
         type: str

@@ -65,7 +65,7 @@ OPERATIONS = {
     )
 }
 # Variables passed to every operation, in addition to those with its own prefix.
-SHARED = ("cluster_plan", "cluster_probe", "__asked_patroni", "__patroni_now", "__restore_served")
+SHARED = ("cluster_plan", "cluster_probe", "__asked_patroni", "__patroni_now", "__restore_plan", "__restore_served")
 
 
 class LookupModule(LookupBase):

@@ -146,6 +146,13 @@ options:
     description: Whether to overwrite the current data instead of preserving it.
     type: bool
     default: false
+  unfinished:
+    description:
+      - What V(plan) does if an unfinished restore with the same O(request) is already open to clients.
+      - V(resume) fails if there is nothing to resume, whereas V(auto) starts a new restore.
+    type: str
+    choices: [fail, resume, restart, auto]
+    default: fail
   new_cluster:
     description: Whether the V(guard) step allows bootstrapping a new cluster even if backups exist.
     type: bool
@@ -182,6 +189,11 @@ options:
         description: Password or SCRAM verifier.
         type: str
         required: true
+  locked_users:
+    description: Roles that V(verify) sets to C(NOLOGIN). Roles that do not exist in the restored data are ignored.
+    type: list
+    elements: str
+    default: []
   timeout:
     description: Maximum number of seconds to wait for recovery or a previously started step to finish.
     type: int
@@ -283,12 +295,14 @@ from ..module_utils.pgbackrest.host import (
     RECOVERY_POINT,
     LocalHost,
     Settings,
+    list_retired_roles,
     require_writable_dcs,
     stop_patroni,
     wait_for_patroni,
 )
 from ..module_utils.pgbackrest.repository import Backup
 from ..module_utils.pgbackrest.steps import Host, State
+from ..module_utils.progress.unfinished import CHOICES
 from ..module_utils.refusal import Refusal
 
 READING = ("inspect", "preview", "plan", "guard", "validate")
@@ -317,17 +331,17 @@ def plan(module: AnsibleModule, local: LocalHost) -> dict[str, Any]:
     params, hosts = module.params, reported(module.params)
     new_id = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
     request = params["request"] | (local.settings.clone.request if local.settings.clone else {})
-    decision = steps.decide(params["action"], hosts, request, delta=params["delta"], new_id=new_id)
+    decision = steps.decide(
+        params["action"], hosts, request, delta=params["delta"], new_id=new_id, choice=params["unfinished"]
+    )
     state, summary = decision.state, ""
     # If possible, check etcd from another host while the restore host reads the repositories.
     if params["name"] == min((host.name for host in hosts if host.configured), key=state.host.__eq__, default=""):
         require_writable_dcs()
     if params["action"] == "restore" and state.host == params["name"]:
         if decision.needs_plan:
-            state = replace(
-                state,
-                plan=choose_backup(module, local, [] if local.settings.clone else members_of(module, local, hosts)),
-            )
+            chosen = choose_backup(module, local, [] if local.settings.clone else members_of(module, local, hosts))
+            state = replace(state, plan={**chosen, "retired_roles": list_retired_roles(local)})
         for warning in state.plan["warnings"]:
             module.warn(warning)
         kept = (
@@ -336,7 +350,7 @@ def plan(module: AnsibleModule, local: LocalHost) -> dict[str, Any]:
             else f"Any existing data will be preserved as *.before-{state.id}."
         )
         summary = (
-            f"Finishing restore {state.id}. The cluster is already accepting connections."
+            f"Finishing restore {state.id}. The cluster is already accepting connections, and no data will be restored."
             if "restore" not in decision.steps
             else (
                 f"Restoring {state.host} to {steps.describe(state.request)} from backup {state.plan['backup']} on timeline "
@@ -523,6 +537,8 @@ def main() -> None:
             "action": {"type": "str", "default": "restore", "choices": ["restore", "rollback", "cleanup"]},
             "request": {"type": "dict", "options": request},
             "delta": {"type": "bool", "default": False},
+            "unfinished": {"type": "str", "default": "fail", "choices": list(CHOICES)},
+            "locked_users": {"type": "list", "elements": "str", "default": []},
             "new_cluster": {"type": "bool", "default": False},
             "restore": {"type": "dict", "default": {}},
             "probes": {"type": "list", "elements": "dict", "default": [], "options": probe},
@@ -533,19 +549,21 @@ def main() -> None:
         supports_check_mode=True,
     )
     params = module.params
+    # Resolve symlinks so that the data is restored to its original location.
+    data_dir, environment = os.path.realpath(params["data_dir"]), {}
+    if params["clone"]:
+        paths = {"pg1_path": data_dir, "lock_path": f"{params['state_dir']}/trial"}
+        environment = access.environment(json.loads(params["sources"]), process_max=params["process_max"], **paths)
     settings = Settings(
-        # Resolve symlinks so that the data is restored to its original location.
-        data_dir=os.path.realpath(params["data_dir"]),
+        data_dir=data_dir,
         wal_dir=params["wal_dir"] and os.path.realpath(params["wal_dir"]),
         **{key: params[key] for key in ("stanza", "bin_dir", "socket_dir", "port", "state_dir", "timeout", "probes")},
         passwords={user["name"]: user["password"] for user in params["users"]},
         shared_buffers=params["shared_buffers"],
         clone=Clone(**json.loads(params["clone"])) if params["clone"] else None,
+        locked_users=params["locked_users"],
+        repository_environment=environment,
     )
-    if settings.clone:
-        # The server that recovers inherits these, so the source's credentials are never written to a file.
-        paths = {"pg1_path": settings.data_dir, "lock_path": f"{settings.state_dir}/trial"}
-        os.environ |= access.environment(json.loads(params["sources"]), process_max=params["process_max"], **paths)
     try:
         module.exit_json(**run(module, LocalHost(settings)))
     except Refusal as error:

@@ -58,6 +58,16 @@ options:
     type: str
     choices: [refuse, replace, flush]
     default: refuse
+  unfinished:
+    description:
+      - What to do if an earlier restore is unfinished. Clients may have changed the keys that it has restored.
+      - V(resume) continues it without loading those keys again, and fails if there is no such restore. V(auto) then starts a new one.
+      - V(restart) starts over and requires O(label). V(fail) changes nothing.
+      - With V(fail) or V(restart), an unfinished rollback starts over.
+    type: str
+    choices: [fail, resume, restart, auto]
+    default: auto
+    version_added: 0.4.0
   compare:
     description: Number of keys per shard whose values and expiration times are verified against the backup. V(0) verifies all keys.
     type: int
@@ -168,6 +178,7 @@ from ..module_utils.backup.runner import STORE
 from ..module_utils.backup.valkey import backup, restore, restore_source
 from ..module_utils.backup.valkey.restore import State
 from ..module_utils.backup.valkey.restore_run import DesiredState, Restoring
+from ..module_utils.progress import unfinished
 from ..module_utils.refusal import Refusal
 from ..module_utils.valkey import connection
 from ..module_utils.valkey.connection import ValkeyError
@@ -183,6 +194,7 @@ ARGUMENTS: dict[str, Any] = {
     "label": {"type": "str", "default": ""},
     "action": {"type": "str", "choices": ["restore", "rollback"], "default": "restore"},
     "existing": {"type": "str", "choices": list(restore.EXISTING), "default": restore.REFUSE},
+    "unfinished": {"type": "str", "choices": list(unfinished.CHOICES), "default": unfinished.AUTO},
     "compare": {"type": "int", "default": 1000},
     "parallel": {"type": "int", "default": 2},
     "time_budget": {"type": "float"},
@@ -209,6 +221,7 @@ def desired_from(params: dict[str, Any], label: str) -> DesiredState:
         parallel=params["parallel"],
         budget=params["time_budget"],
         program=params["server_program"],
+        choice=params["unfinished"],
     )
 
 

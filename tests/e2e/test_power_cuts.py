@@ -193,6 +193,8 @@ def test_cut_during_playbook(lab: Lab, name: str) -> None:
     # An unfinished restore keeps Patroni stopped.
     if name != "restore_postgresql":
         wait_until_healthy(lab)
+    elif "restore_unfinished=resume" in lab.play(name, "--check", expect="any", **variables).failures:
+        variables = {**variables, "restore_unfinished": "resume"}
     lab.play(name, **variables)
     assert lab.sql("TABLE marks") == "kept"
     assert_files_are_intact(lab)

@@ -45,6 +45,14 @@ def back_up(lab: Lab, kind: str = "diff") -> str:
     return str(job["labels"]["postgresql"][0])
 
 
+def resume(lab: Lab, **options: Any) -> Run:
+    """Rerun an interrupted restore, and resume it explicitly if the playbook asks for a choice."""
+    done = restore(lab, expect="any", **options)
+    if "restore_unfinished=resume" in done.failures:
+        return restore(lab, expect="any", restore_unfinished="resume", **options)
+    return done
+
+
 def create_target(lab: Lab, kind: str = "time") -> dict[str, Any]:
     """Take a backup, commit two rows, and return the variables of a restore to a point between them."""
     lab.sql("DROP TABLE IF EXISTS marks; CREATE TABLE marks (name text)", "orderdb")
@@ -254,6 +262,32 @@ def test_stopped_former_primary_does_not_decide_the_timeline(lab: Lab) -> None:
     assert_rows(lab, "before", "after")
 
 
+def test_restore_whose_backup_failed_is_reported_and_not_resumed_silently(lab: Lab) -> None:
+    lab.sql("CREATE ROLE removed LOGIN PASSWORD 'revoked after the target'")
+    variables = create_target(lab)
+    lab.sql("ALTER ROLE removed NOLOGIN PASSWORD NULL")
+    # Starts a process that holds the lock of a running backup. pgBackRest 2.54 added the repository number to its name.
+    lock = "/var/spool/pgbackrest/lock/lab-backup"
+    hold = f"systemd-run --collect --unit=hold-lock --uid=postgres flock {lock}.lock flock {lock}-1.lock sleep infinity"
+    lab.backup.check_output(hold)
+    assert "unable to acquire lock" in restore(lab, expect="failure", restore_timeout=20, **variables).stdout
+    assert "[operation_unfinished]" in lab.play("check", expect="failure").stdout
+    lab.sql("INSERT INTO marks VALUES ('after')", "orderdb")
+    assert "restore_unfinished=restart" in restore(lab, expect="failure", **variables).failures
+    assert_rows(lab, "before", "after")
+
+    # The lock is released only after this run has tried to take its backup.
+    log = "/var/log/pgbackrest/lab-backup.log"
+    release = f"until grep -q 'unable to acquire lock' {log}; do sleep 1; done; systemctl stop hold-lock"
+    lab.backup.check_output(f"truncate --size=0 {log} && systemd-run --collect sh -c %s", release)
+    assert (
+        "PostgreSQL was restored" in restore(lab, restore_unfinished="restart", restore_timeout=60, **variables).stdout
+    )
+    assert lab.sql("SELECT rolcanlogin, rolpassword FROM pg_authid WHERE rolname = 'removed'") == "f|"
+    assert_rows(lab, "before")
+    assert "[operation_unfinished]" not in lab.play("check", expect="any").stdout
+
+
 def test_overridden_archive_command_is_reported(lab: Lab) -> None:
     back_up(lab)
     replica = next(name for name in lab.hosts if name != lab.leader())
@@ -290,6 +324,8 @@ def test_bad_input_is_rejected_before_anything_changes(lab: Lab) -> None:
 def kill(lab: Lab, random: Random, longest: float, variables: dict[str, Any]) -> bool:
     """Kill the playbook, and half of the time its running modules too. Returns False if it had already finished."""
     seconds = random.uniform(4, longest)
+    if "restore_unfinished=resume" in lab.play("restore_postgresql", "--check", expect="any", **variables).failures:
+        variables = {**variables, "restore_unfinished": "resume"}
     interrupted = lab.interrupt(seconds, "restore_postgresql", confirm_restore=lab.cluster, **variables)
     print(interrupted)
     if not interrupted.finished and random.random() < 0.5:
@@ -310,7 +346,7 @@ def test_killed_restore_resumes(lab: Lab) -> None:
             kills += 1
         # After a resumed run has finished, another restore would hide its result.
         if kills == KILLS:
-            restore(lab, **variables)
+            assert resume(lab, **variables).returncode == 0
         assert_rows(lab, "before")
     assert lab.play("site").changes == {}
 
@@ -337,7 +373,7 @@ class LabCluster:
 
     def restore(self, target: str, *, probe: bool = True) -> bool:
         probes = [{"database": "orderdb", "query": f"select {probe}"}]
-        done = restore(self.lab, expect="any", restore_probes=probes, **self._target(target))
+        done = resume(self.lab, restore_probes=probes, **self._target(target))
         assert done.returncode == 0 or "select False" in done.failures, done.failures
         return done.returncode == 0
 

@@ -118,6 +118,7 @@ ELSEWHERE = frozenset(
         "recovery_kit_current",
         "driver_errors",
         "host_reachable",
+        "operation_unfinished",
         "member_address",
         "pool_cursors",
         "pool_locks",

@@ -17,8 +17,19 @@ MARKER = "holdfast.clone"
 SESSION = "SET default_transaction_read_only = off; SET statement_timeout = 0; SET lock_timeout = '1min';\n"
 # Without a slot name, DROP SUBSCRIPTION leaves the publisher alone. The catalog is shared, and covers closed databases too.
 DETACH_SUBSCRIPTIONS = "UPDATE pg_catalog.pg_subscription SET subenabled = false, subslotname = NULL"
-# pg_stats shows samples of the unmasked values, and ANALYZE alone keeps those of a table that has been emptied.
-RENEW_STATISTICS = "DELETE FROM pg_catalog.pg_statistic; DELETE FROM pg_catalog.pg_statistic_ext_data; ANALYZE"
+# Unmasked WAL must not be archived. VACUUM FULL keeps the old row versions that an autovacuum worker's snapshot can still see.
+PARAMETERS = {"archive_mode": "off", "autovacuum": "off"}
+# The source's prepared transactions have the same effect on VACUUM FULL, and committing one later would add unmasked rows.
+ROLL_BACK_PREPARED = """
+SELECT pg_catalog.format('ROLLBACK PREPARED %L', gid) FROM pg_catalog.pg_prepared_xacts
+WHERE database = pg_catalog.current_database() \\gexec"""
+# The statistics contain samples of the unmasked values. ANALYZE alone keeps those of a table that has been emptied, and DELETE leaves
+# them in the files of the catalogs and their TOAST tables, from where full-page writes copy them to the WAL.
+RENEW_STATISTICS = """
+SET allow_system_table_mods = on; TRUNCATE pg_catalog.pg_statistic, pg_catalog.pg_statistic_ext_data; RESET allow_system_table_mods;
+ANALYZE"""
+# Files in the data directory that can quote unmasked values: the query texts of pg_stat_statements, and the source's server logs.
+UNMASKED_FILES = ("pg_stat/pg_stat_statements.stat", "pg_stat_tmp/pgss_query_texts.stat", "log/**")
 EXTENSIONS = """
 SELECT coalesce(json_agg(json_build_array(extname, extnamespace::regnamespace, name IS NOT NULL)), '[]')
 FROM pg_catalog.pg_extension LEFT JOIN pg_catalog.pg_available_extensions ON name = extname"""

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import contextlib
+import glob
 import json
 import os
 import pwd
@@ -14,7 +15,7 @@ import shutil
 import subprocess
 import time
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, field
 from typing import TYPE_CHECKING
 
 from ..files.content import make_folders, read_text, replace_file
@@ -51,6 +52,10 @@ _AS_USER = ("setpriv", f"--reuid={USER}", f"--regid={USER}", "--init-groups", "-
 _ARCHIVING = re.compile(r"^\s*(archive_(?:mode|command|library))\b.*\n?", re.MULTILINE | re.IGNORECASE)
 _RECOVERY = re.compile(r"^(?:restore_command|recovery_target\w*) =.*\n?", re.MULTILINE)
 _POSITION = "SELECT pg_walfile_name(pg_current_wal_lsn()), pg_current_wal_lsn() - '0/0'"
+# The state in which site.yml leaves the user of a removed application.
+_RETIRED_ROLES = (
+    "SELECT coalesce(json_agg(rolname), '[]') FROM pg_catalog.pg_authid WHERE NOT rolcanlogin AND rolpassword IS NULL"
+)
 # These are passed on the command line to override the configuration files in the backup.
 _ISOLATED = {
     "listen_addresses": "",
@@ -77,7 +82,11 @@ _ISOLATED = {
 
 @dataclass(frozen=True)
 class Settings:
-    """Paths and options of a host. probes have a database and a query. passwords maps roles to their current passwords."""
+    """Paths and options of a host. probes have a database and a query. passwords maps roles to their current passwords.
+
+    locked_users must not be able to log in. repository_environment gives access to a clone's source. It is never written to a file,
+    and is passed only to pgBackRest and to the server that replays WAL.
+    """
 
     stanza: str
     data_dir: str
@@ -91,6 +100,8 @@ class Settings:
     passwords: Mapping[str, str]
     shared_buffers: str = "128MB"
     clone: Clone | None = None
+    locked_users: Sequence[str] = ()
+    repository_environment: Mapping[str, str] = field(default_factory=dict, repr=False)
 
     @property
     def source(self) -> str:
@@ -98,9 +109,10 @@ class Settings:
         return self.clone.source if self.clone else self.stanza
 
 
-def run(*command: str, given: str | None = None) -> str:
+def run(*command: str, given: str | None = None, environment: Mapping[str, str] | None = None) -> str:
     """Run a command as postgres and return its output. The command is killed if this process exits. Raises Refusal."""
-    done = finished([*_AS_USER, "env", "LC_ALL=C.UTF-8", "PGCONNECT_TIMEOUT=10", *command], given, cwd="/")
+    variables = {**os.environ, "LC_ALL": "C.UTF-8", "PGCONNECT_TIMEOUT": "10", **(environment or {})}
+    done = finished([*_AS_USER, *command], given, cwd="/", env=variables)
     if done.returncode:
         raise Refusal(f"{os.path.basename(command[0])} failed: {(done.stderr.strip() or done.stdout.strip())[-1000:]}")
     return done.stdout
@@ -117,9 +129,14 @@ class Server:
         options = [*PSQL_OPTIONS, f"--host={self._socket_dir}", f"--port={self._settings.port}"]
         return run(f"{self._settings.bin_dir}/psql", *options, f"--dbname={conninfo(database)}", given=sql).strip()
 
-    def pg_ctl(self, *arguments: str) -> None:
-        """Run pg_ctl. Raises Refusal."""
-        run(f"{self._settings.bin_dir}/pg_ctl", f"--pgdata={self._settings.data_dir}", *arguments)
+    def pg_ctl(self, *arguments: str, environment: Mapping[str, str] | None = None) -> None:
+        """Run pg_ctl with additional environment variables. Raises Refusal."""
+        run(
+            f"{self._settings.bin_dir}/pg_ctl",
+            f"--pgdata={self._settings.data_dir}",
+            *arguments,
+            environment=environment,
+        )
 
     def status(self) -> str:
         """Return the status in postmaster.pid (line 8; see PostgreSQL's pidfile.h), or an empty string if there is none."""
@@ -241,7 +258,11 @@ class Trial:
             if not read_text(self._point):
                 point = self._server.query(_REPLAYED) or f"the position in {self._log}"
                 replace_file(self._point, f"{point} (backup {state.plan['backup']})", mode=0o600)
-            _set_passwords(self._server, self._settings)
+            if self._settings.clone:
+                # SQL can read the environment of the server, which has the source's repository credentials.
+                self._server.stop()
+                self._launch(self._settings.timeout)
+            _set_passwords(self._server, self._settings, state.plan.get("retired_roles", ()))
             if self._settings.clone:
                 _detach(self._server, self._settings.clone)
                 self._change_identifier(self._settings.clone)
@@ -253,24 +274,28 @@ class Trial:
             for path in (*placeholders, f"{self._data}/patroni.dynamic.json", f"{self._data}/postmaster.opts"):
                 with contextlib.suppress(FileNotFoundError):
                     os.unlink(path)
+            for pattern in clone.UNMASKED_FILES if self._settings.clone else ():
+                for path in filter(os.path.isfile, glob.glob(f"{glob.escape(self._data)}/{pattern}", recursive=True)):
+                    os.unlink(path)
             path = f"{self._data}/postgresql.auto.conf"
             replace_file(path, _RECOVERY.sub("", _ARCHIVING.sub("", read_text(path))), mode=0o600)
 
     def _start(self, placeholders: Sequence[str], replay_bytes: int) -> None:
+        environment = dict(self._settings.repository_environment)
         if replay_bytes <= SHORT_REPLAY_BYTES:
             # restore_command inherits this. For a few segments, starting pgBackRest's prefetch workers takes longer than it saves.
-            os.environ["PGBACKREST_ARCHIVE_ASYNC"] = "n"
+            environment["PGBACKREST_ARCHIVE_ASYNC"] = "n"
         with rights_of_user(USER):
             for path in placeholders:
                 replace_file(path, "", mode=0o600)
         # pg_ctl returns once recovery has begun. If the server exits first, _wait reports its log.
         with contextlib.suppress(Refusal):
-            self._launch(5)
+            self._launch(5, environment)
 
-    def _launch(self, seconds: int) -> None:
+    def _launch(self, seconds: int, environment: Mapping[str, str] | None = None) -> None:
         parameters = {
             **_ISOLATED,
-            **({"archive_mode": "off"} if self._settings.clone else {}),
+            **(clone.PARAMETERS if self._settings.clone else {}),
             "shared_buffers": self._settings.shared_buffers,
             "port": str(self._settings.port),
             "unix_socket_directories": self._directory,
@@ -278,7 +303,9 @@ class Trial:
             "ident_file": f"{self._directory}/pg_ident.conf",
         }
         options = shlex.join(f"--{name}={value}" for name, value in parameters.items())
-        self._server.pg_ctl(f"--log={self._log}", f"--options={options}", f"--timeout={seconds}", "start")
+        self._server.pg_ctl(
+            f"--log={self._log}", f"--options={options}", f"--timeout={seconds}", "start", environment=environment
+        )
 
     def _wait(self, state: State) -> None:
         start, end = state.plan["start"], state.plan["end"]
@@ -344,7 +371,8 @@ class Trial:
             replace_file(ready, "", mode=0o600)
 
 
-def _set_passwords(server: Server, settings: Settings) -> None:
+def _set_passwords(server: Server, settings: Settings, retired: Sequence[str]) -> None:
+    """Revoke the passwords and logins that the restore has brought back, before any client can use them."""
     stored = json.loads(server.query("SELECT json_object_agg(rolname, rolpassword) FROM pg_authid"))
     statements = ["SET log_statement = none", "SET default_transaction_read_only = off"]
     for name, password in settings.passwords.items():
@@ -358,6 +386,10 @@ def _set_passwords(server: Server, settings: Settings) -> None:
     if settings.clone:
         inherited = [name for name in stored if stored[name] and name not in settings.passwords]
         statements += [f"ALTER ROLE {identifier(name)} PASSWORD NULL" for name in inherited]
+    for name in retired:
+        if stored.get(name) and name not in settings.passwords:
+            statements.append(f"ALTER ROLE {identifier(name)} NOLOGIN PASSWORD NULL")
+    statements += [f"ALTER ROLE {identifier(name)} NOLOGIN" for name in settings.locked_users if name in stored]
     server.query(";\n".join(statements))
 
 
@@ -368,6 +400,7 @@ def _detach(server: Server, options: Clone) -> None:
     # A connection limit of -2 marks a database whose DROP was interrupted.
     listed = query("SELECT json_agg(datname) FROM pg_database WHERE datallowconn AND datconnlimit <> -2")
     for database in json.loads(listed):
+        query(clone.SESSION + clone.ROLL_BACK_PREPARED, database)
         for extension, schema, available in json.loads(query(clone.EXTENSIONS, database)):
             if not available:
                 raise Refusal(
@@ -387,9 +420,19 @@ def _detach(server: Server, options: Clone) -> None:
                 f"clone_sql[{index}] failed, so connections to the clone remain blocked: {error}",
                 "Fix the SQL and rerun clone.yml, or roll back with restore_postgresql.yml -e restore_action=rollback",
             ) from error
-    for database in dict.fromkeys(script["database"] for script in options.sql):
+    # A script can connect to any database.
+    for database in json.loads(listed) if options.sql else ():
         with Note(f"Analyzing {database}"):
             query(clone.SESSION + clone.RENEW_STATISTICS, database)
+
+
+def _copy_backup(settings: Settings, state: State) -> None:
+    options = [SELF_EXPLANATORY, *state.plan["arguments"], *(["--delta"] if state.delta else [])]
+    command = [*_AS_USER, "pgbackrest", f"--stanza={settings.source}", *options, "restore"]
+    environment = {**os.environ, **settings.repository_environment}
+    status, output = follow(command, f"Restoring {state.plan['backup']}", stdin=subprocess.DEVNULL, env=environment)
+    if status:
+        raise Refusal(f"pgBackRest could not restore {state.plan['backup']}: {output.strip()}")
 
 
 class LocalHost:
@@ -402,7 +445,12 @@ class LocalHost:
 
     def pgbackrest(self, arguments: Sequence[str]) -> str:
         """Run pgBackRest for the stanza and return its output. Raises Refusal."""
-        return run("pgbackrest", f"--stanza={self.settings.source}", *arguments)
+        return run(
+            "pgbackrest",
+            f"--stanza={self.settings.source}",
+            *arguments,
+            environment=self.settings.repository_environment,
+        )
 
     def leader(self) -> str:
         """Return the member that holds the leader lock, if any. Raises Refusal."""
@@ -511,11 +559,7 @@ class LocalHost:
 
     def restore(self, state: State) -> None:
         Trial(self.settings).reset()
-        options = [SELF_EXPLANATORY, *state.plan["arguments"], *(["--delta"] if state.delta else [])]
-        command = [*_AS_USER, "pgbackrest", f"--stanza={self.settings.source}", *options, "restore"]
-        status, output = follow(command, f"Restoring {state.plan['backup']}", stdin=subprocess.DEVNULL)
-        if status:
-            raise Refusal(f"pgBackRest could not restore {state.plan['backup']}: {output.strip()}")
+        _copy_backup(self.settings, state)
         if self.settings.wal_dir:
             account = pwd.getpwnam(USER)
             wal_place.place(self._data, self.settings.wal_dir, account.pw_uid, account.pw_gid)
@@ -539,6 +583,19 @@ class LocalHost:
         if state.locations:
             with Note("Rolling back to the original data"):
                 self.directories(state).put_back()
+
+
+def list_retired_roles(local: LocalHost) -> list[str]:
+    """Return the roles that have neither a login nor a password in the data that will be replaced. Raises Refusal.
+
+    The inventory no longer names a removed application, so only the running server knows that its user was locked. If it is not
+    running, this returns the roles that an earlier attempt at the same restore has recorded.
+    """
+    # A stopped or unusable server must not block the restore.
+    with contextlib.suppress(Refusal):
+        return json.loads(local.server.query(_RETIRED_ROLES))
+    state = local.load()
+    return [] if state.phase in (steps.SERVING, steps.DONE) else state.plan.get("retired_roles", [])
 
 
 def _suffix(state: State) -> str:

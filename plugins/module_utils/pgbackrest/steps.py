@@ -15,6 +15,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Protocol
 
+from ..progress.unfinished import FAIL, should_resume
 from ..refusal import Refusal
 
 STEPS = (
@@ -118,12 +119,28 @@ def unfinished(hosts: Sequence[Host]) -> State | None:
 
 
 def decide(
-    action: str, hosts: Sequence[Host], request: Mapping[str, Any], *, delta: bool = False, new_id: str = ""
+    action: str,
+    hosts: Sequence[Host],
+    request: Mapping[str, Any],
+    *,
+    delta: bool = False,
+    new_id: str = "",
+    choice: str = FAIL,
 ) -> Decision:
-    """Return the remaining steps of the `restore`, `rollback` or `cleanup` action on the reachable hosts. Raises Refusal."""
+    """Return the remaining steps of the `restore`, `rollback` or `cleanup` action on the reachable hosts. Raises Refusal.
+
+    choice is the value of restore_unfinished.
+    """
     state = unfinished(hosts)
     if action == "restore":
         _reject_stranded(state, hosts)
+        if state and _opened(state, hosts):
+            if resumed := _resume_opened(state, hosts, request, choice):
+                return resumed
+            state = None
+        # No client has used the data of a restore that is not open yet, so that one resumes whatever the choice.
+        if state is None:
+            should_resume(choice, "")
         return _restore(state, hosts, request, delta, new_id)
     if action == "rollback":
         return _back(state, hosts)
@@ -138,10 +155,18 @@ def require_finished(hosts: Sequence[Host]) -> None:
     if state and state.phase != SERVING:
         raise Refusal(
             f"Restore {state.id} to {describe(state.request)} is incomplete (phase: {state.phase})",
-            "Rerun clone.yml with the same target and clone_sql, or run restore_postgresql.yml with restore_action=rollback"
-            if "source" in state.request
-            else "Rerun restore_postgresql.yml with the same target, or with restore_action=rollback",
+            f"Rerun {rerun_command(state)}"
+            + ("" if _opened(state, hosts) else ", or run restore_postgresql.yml with restore_action=rollback"),
         )
+
+
+def rerun_command(state: State) -> str:
+    """Return the playbook and options that finish a restore, for a message."""
+    if state.phase in (ROLLING_BACK, ROLLED_BACK):
+        return "restore_postgresql.yml with restore_action=rollback"
+    if "source" in state.request:
+        return "clone.yml with the same target and clone_sql, and restore_unfinished=resume"
+    return "restore_postgresql.yml with the same target and restore_unfinished=resume"
 
 
 def _stranded(hosts: Sequence[Host]) -> Host | None:
@@ -193,10 +218,6 @@ def _restore(
         raise Refusal(
             f"The rollback of restore {state.id} is incomplete", "Rerun the playbook with restore_action=rollback"
         )
-    if state and _opened(state, hosts):
-        if resumed := _resume_opened(state, hosts, request):
-            return resumed
-        state = None
     if state and state.host not in names:
         raise Refusal(
             f"Restore {state.id} was started on {state.host}, which is down",
@@ -225,16 +246,16 @@ def _restore(
     return Decision(replace(state, request=request), steps, needs_plan)
 
 
-def _resume_opened(state: State, hosts: Sequence[Host], request: Mapping[str, Any]) -> Decision | None:
+def _resume_opened(state: State, hosts: Sequence[Host], request: Mapping[str, Any], choice: str) -> Decision | None:
     """Return the remaining steps of a restore that is already open to clients, or None if a new restore should replace it."""
     names, own = _names(hosts), [host for host in hosts if host.state.id == state.id]
     serving = any(host.running and host.primary for host in hosts)
-    if state.request != request:
-        if serving:
+    # The restored data may have been lost again.
+    has_data = any(host.system_identifier and host.state.phase != PLANNED for host in own)
+    matches = has_data and state.request == request
+    if not should_resume(choice, f"Restore {state.id} to {describe(request)}" if matches else ""):
+        if serving and (matches or state.request != request):
             require_finished(hosts)
-        return None
-    if not any(host.system_identifier and host.state.phase != PLANNED for host in own):
-        # The restored data has been lost again.
         return None
     old = [host.name for host in own if host.state.phase == PLANNED and not (host.running and host.primary)]
     steps = {"stop_replica": old, **_open(state, names, old)}
@@ -286,7 +307,7 @@ _EARLIER = "To undo a restore, recover to a point in time just before that resto
 def _too_late(state: State) -> Refusal:
     return Refusal(
         f"Restore {state.id} cannot be rolled back because the restored cluster is already accepting connections",
-        f"Rerun the playbook to complete the restore. {_EARLIER}",
+        f"Rerun {rerun_command(state)}. {_EARLIER}",
     )
 
 

@@ -8,11 +8,12 @@ from collections.abc import Mapping
 from typing import Any
 
 from ..files import mounts
+from ..files.content import read_text
 from ..kernel import reboot, watchdog
 from ..progress import note
 from ..progress.work import to_dict
 from ..running import Run
-from . import reading
+from . import operations, reading
 
 ARGUMENTS: dict[str, Any] = {
     "units": {"type": "list", "elements": "str", "default": []},
@@ -36,6 +37,7 @@ def inspect(run: Run, options: Mapping[str, Any]) -> dict[str, Any]:
         "reboot": reboot.reasons(),
         "authorities": reading.authorities(os.path.join(folder, "ca.crt")),
         "client_authorities": reading.authorities(os.path.join(folder, "both-ca.crt")),
+        "records": {name: read_text(path) for name, path in operations.RECORDS.items() if os.path.exists(path)},
         "work": [to_dict(work) for work in note.inspect()],
     }
 

@@ -126,6 +126,7 @@ def _host(name: str, address: str, answer: Answer, shown: Answer, own: Answer) -
         "reboot": list(result.get("reboot", [])),
         "served": dict((shown.get("result") or {}).get("problems", {})),
         "addresses": list(result.get("addresses", [])),
+        "records": dict(result.get("records", {})),
         "work": list(result.get("work", [])),
         "programs": [dict(program) for program in own.get("programs", [])],
         "programs_error": one_line("; ".join(own.get("errors", []))),

@@ -12,6 +12,7 @@ from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 
 from ..apt import versions
 from ..backup import context, overview
+from ..backup.valkey.restore import STATE_FILE
 from ..etcd import observe as etcd
 from ..files.content import read_text
 from ..findings import Finding, to_dict
@@ -31,7 +32,7 @@ from ..running import Run
 from ..tls import tls_probe
 from ..valkey import checking, members
 from ..valkey.connection import SENTINEL_ARGUMENTS, ValkeyError, argument_spec, need_library, server_argument_spec
-from . import activity, host_state, member, trends
+from . import activity, host_state, member, operations, trends
 
 Options = dict[str, Any]
 Answer = dict[str, Any]
@@ -72,7 +73,10 @@ def _pgbouncer(_run: Run, options: Options) -> Answer:
 
 
 def _backup(_run: Run, options: Options) -> Answer:
-    return overview.report(context.load(options["config"]), deep=False)
+    host = context.load(options["config"])
+    report = overview.report(host, deep=False)
+    record = read_text(f"{host.backup_dir}/{STATE_FILE}") if host.backup_dir else ""
+    return {**report, "findings": [*report["findings"], *map(to_dict, operations.evaluate_valkey(record))]}
 
 
 def _etcd(_run: Run, options: Options) -> Answer:

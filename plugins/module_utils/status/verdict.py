@@ -9,6 +9,7 @@ from urllib.parse import urlsplit
 
 from ..files import mounts
 from ..findings import Finding, by_severity
+from . import operations
 
 Model = Mapping[str, Any]
 
@@ -30,6 +31,7 @@ def evaluate(
             findings += _check(engine, answer)
     for host, answer in model["clients"].items():
         findings += _check(f"clients of {host}", answer)
+    findings += operations.evaluate(model["hosts"])
     findings += _backup(model.get("backup") or [])
     return by_severity(findings)
 

@@ -16,7 +16,13 @@ from .run import Result, Run, steps
 PREFIX = "__recovery_"
 REQUEST = ("type", "target", "exclusive", "label", "timeline", "system_identifier")
 # The options of the included playbooks that make no sense on empty hosts, with their defaults.
-FIXED = {"restore_action": "restore", "restore_delta": False, "restore_flush_valkey": False, "confirm_new_cluster": ""}
+FIXED = {
+    "restore_action": "restore",
+    "restore_delta": False,
+    "restore_flush_valkey": False,
+    "restore_unfinished": "fail",
+    "confirm_new_cluster": "",
+}
 
 
 def decide(run: Run, host: str) -> dict[str, Any]:
@@ -61,6 +67,7 @@ def decide(run: Run, host: str) -> dict[str, Any]:
             authority=not _with_data(run, "etcd"),
         ),
         "record": {**record, "request": request},
+        "has_restored": any("restore" in run.of(one, "__restore_plan").get("steps", ()) for one in run.members),
         "hosts": run.managed,
         "preview": {} if "postgresql" in record else preview,
     }

@@ -82,6 +82,7 @@ RULES = {
     "valkey-writes": ("writes_rejected", "node_busy"),
     "drift": ("setting_drift", "firewall_loaded", "unlogged_tables", "replica_identity", "collation_version"),
     "certificates": ("certificate_lasts", "certificate_in_use"),
+    "run-interrupted": ("operation_unfinished",),
     "secrets-folder": ("authority_shared", "authority_known"),
 }
 

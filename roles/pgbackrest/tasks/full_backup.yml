@@ -21,5 +21,10 @@
     # The connection starts in root's home directory, which the postgres user cannot access.
     chdir: /
   loop: "{{ cluster_plan.pgbackrest.own_repositories }}"
+  register: __pgbackrest_backup
+  # pgBackRest does not wait for its lock, which a scheduled backup or expiry may hold.
+  until: __pgbackrest_backup is succeeded or 'unable to acquire lock' not in __pgbackrest_backup | string
+  retries: "{{ [__options.restore_timeout | default(3600) // 10, 1] | max }}"
+  delay: 10
   changed_when: true
   when: "'postgresql' not in group_names or not __pgbackrest_role.query_result[0].replica"

@@ -3,14 +3,16 @@
 
 from __future__ import annotations
 
+import functools
 import json
 import os
 import subprocess
 import sys
 from pathlib import Path
 
+import pytest
 import valkey_load
-from run_module import ROOT, run_module
+from run_module import ROOT, fail_module, run_module
 from valkey_servers import PASSWORD, ValkeyServers
 
 KEYS = 1500
@@ -68,6 +70,24 @@ def inventory(servers: ValkeyServers, folder: Path) -> Path:
     return path
 
 
+def run_playbook(servers: ValkeyServers, hosts: Path, *words: str) -> tuple[int, str]:
+    """Run the playbook, and return its exit status and output."""
+    command = [str(Path(sys.executable).parent / "ansible-playbook"), "--inventory", str(hosts)]
+    path = f"{servers.programs}:{os.environ['PATH']}"
+    environment = {
+        **os.environ,
+        "ANSIBLE_CONFIG": str(ROOT / "ansible.cfg"),
+        "PATH": path,
+        "ANSIBLE_NOCOLOR": "1",
+    }
+    options = [option for word in words for option in (("-e", word) if "=" in word else (word,))]
+    done = subprocess.run(
+        [*command, str(ROOT / "playbooks/restore_valkey.yml"), *options],
+        cwd=ROOT, env=environment, capture_output=True, text=True, timeout=300, check=False,
+    )  # fmt: skip
+    return done.returncode, done.stdout + done.stderr
+
+
 def test_the_playbook_refuses_restores_and_goes_back(tmp_path: Path) -> None:
     with ValkeyServers("8.1", 3, True, {"maxmemory": "0"}) as servers:
         run_module("valkey_cluster", {"nodes": servers.nodes(), "replicas": 0, **servers.login})
@@ -77,21 +97,7 @@ def test_the_playbook_refuses_restores_and_goes_back(tmp_path: Path) -> None:
         desired = {"nodes": nodes, "cluster": "test", "backup_dir": str(tmp_path / "backups"), **servers.login}
         made = run_module("valkey_backup", desired)
 
-        def play(*words: str) -> tuple[int, str]:
-            command = [str(Path(sys.executable).parent / "ansible-playbook"), "--inventory", str(hosts)]
-            path = f"{servers.programs}:{os.environ['PATH']}"
-            environment = {
-                **os.environ,
-                "ANSIBLE_CONFIG": str(ROOT / "ansible.cfg"),
-                "PATH": path,
-                "ANSIBLE_NOCOLOR": "1",
-            }
-            options = [option for word in words for option in (("-e", word) if "=" in word else (word,))]
-            done = subprocess.run(
-                [*command, str(ROOT / "playbooks/restore_valkey.yml"), *options],
-                cwd=ROOT, env=environment, capture_output=True, text=True, timeout=300, check=False,
-            )  # fmt: skip
-            return done.returncode, done.stdout + done.stderr
+        play = functools.partial(run_playbook, servers, hosts)
 
         status, text = play()
         assert status != 0
@@ -118,4 +124,35 @@ def test_the_playbook_refuses_restores_and_goes_back(tmp_path: Path) -> None:
         assert status == 0, text
         assert client.get("after") == "the backup"
         assert valkey_load.missing(servers.ports[0], KEYS, 5, servers.login) == []
+        client.close()
+
+
+@pytest.mark.full
+def test_repeated_request_does_not_resume_an_interrupted_restore_silently(tmp_path: Path) -> None:
+    with ValkeyServers("8.1", 3, True, {"maxmemory": "0"}) as servers:
+        run_module("valkey_cluster", {"nodes": servers.nodes(), "replicas": 0, **servers.login})
+        valkey_load.fill(servers.ports[0], KEYS, 5, servers.login)
+        hosts = inventory(servers, tmp_path)
+        nodes = [f"127.0.0.1:{port}" for port in servers.ports]
+        desired = {"nodes": nodes, "cluster": "test", "backup_dir": str(tmp_path / "backups"), **servers.login}
+        made = run_module("valkey_backup", desired)
+
+        client = valkey_load.cluster_client(servers.ports[0], servers.login)
+        request = ("confirm_restore=test", "restore_existing=flush", f"restore_label={made['label']}")
+        partial = {"label": made["label"], "existing": "flush", "parallel": 1, "time_budget": 0.01}
+        partial |= {**desired, "server_program": str(servers.programs / "valkey-server")}
+        while not (done := run_module("valkey_restore", partial))["key_count"]:
+            continue
+        assert done["remaining"]
+        client.set("after", "the interruption")
+        status, text = run_playbook(servers, hosts, *request)
+        assert status != 0, text
+        assert "restore_unfinished=restart" in text
+        assert "restore_label" in fail_module("valkey_restore", {**partial, "label": "", "unfinished": "restart"})
+        servers.all("FLUSHALL")
+        client.set("after", "the loss")
+        assert run_module("valkey_restore", {**partial, "time_budget": None, "unfinished": "restart"})["remaining"] == 0
+        assert client.get("after") is None
+        assert valkey_load.missing(servers.ports[0], KEYS, 5, servers.login) == []
+        assert "no unfinished restore" in fail_module("valkey_restore", {**partial, "unfinished": "resume"})
         client.close()

@@ -85,5 +85,9 @@ def test_valkey_backup_is_chosen_once() -> None:
     assert (found["steps"], found["record"]) == (["postgresql", "valkey"], BEGUN)
 
 
+def test_rerun_reports_that_it_has_restored_nothing() -> None:
+    assert not decision(ENGINES, {"db1": COMPLETE})["has_restored"]
+
+
 def test_valkey_can_start_empty() -> None:
     assert decision(recovery_valkey=False)["steps"] == ["postgresql"]

@@ -190,7 +190,7 @@ class Simulator:
         """Do what restore_postgresql.yml does."""
         hosts = [machine.report() for machine in self.machines]
         request = {"type": "time" if target else "latest", "target": target}
-        decision = steps.decide(action, hosts, request, new_id=str(next(self.clock)))
+        decision = steps.decide(action, hosts, request, new_id=str(next(self.clock)), choice="auto")
         state = self.plan(decision.state, hosts) if decision.needs_plan else decision.state
         for step in steps.STEPS:
             machines = [machine for machine in self.machines if step in decision.steps_of(machine.name)]

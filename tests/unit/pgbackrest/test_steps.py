@@ -67,9 +67,37 @@ def test_restore_host_that_missed_the_rollback_is_rolled_back_alone():
 
 def test_open_cluster_is_not_restored_again_by_a_rerun():
     hosts = [Host("b", replace(STATE, phase=steps.REBUILDING), 7, 3, primary=True, running=True)]
-    assert steps.decide("restore", hosts, LATEST).steps_of("b") == ["start_replica", "serve", "converge", "finish"]
+    resumed = steps.decide("restore", hosts, LATEST, choice="resume")
+    assert resumed.steps_of("b") == ["start_replica", "serve", "converge", "finish"]
+    with pytest.raises(Refusal, match="is incomplete"):
+        steps.decide("restore", hosts, LATEST, choice="restart")
     with pytest.raises(Refusal, match="is incomplete"):
         steps.decide("restore", hosts, {**LATEST, "timeline": 1})
+
+
+@pytest.mark.parametrize("phase", [steps.VERIFIED, steps.REBUILDING, steps.SERVING])
+@pytest.mark.parametrize("asked", [LATEST, {**LATEST, "source": "orders", "sql": ""}], ids=["restore", "clone"])
+def test_repeated_request_is_rejected_once_clients_could_connect(phase, asked):
+    state = replace(STATE, phase=phase, request=asked)
+    hosts = [Host("a", state, 7, 2, primary=True, running=True, opened=phase == steps.VERIFIED)]
+    with pytest.raises(Refusal, match=r"restore_unfinished=resume.*restore_unfinished=restart"):
+        steps.decide("restore", hosts, asked)
+
+
+def test_restart_is_a_new_restore():
+    decision = steps.decide("restore", cluster(steps.SERVING), LATEST, new_id="two", choice="restart")
+    assert (decision.state.id, decision.needs_plan, decision.steps["restore"]) == ("two", True, ["a"])
+
+
+@pytest.mark.parametrize(("phase", "asked"), [(steps.DONE, LATEST), (steps.SERVING, {**LATEST, "timeline": 1})])
+def test_resume_never_starts_a_new_restore(phase, asked):
+    with pytest.raises(Refusal, match="no unfinished restore matches"):
+        steps.decide("restore", cluster(phase), asked, choice="resume")
+
+
+@pytest.mark.parametrize("choice", ["fail", "resume", "restart"])
+def test_restore_that_no_client_has_used_resumes(choice):
+    assert steps.decide("restore", cluster(steps.RESTORED), LATEST, new_id="two", choice=choice).state.id == "one"
 
 
 def test_failed_backup_after_a_restore_blocks_no_other_playbook():

@@ -14,6 +14,9 @@ from ...valkey.ranges import SLOT_COUNT
 from ..manifest import Manifest
 from . import backup
 
+# Relative to backup_dir.
+STATE_FILE = "restore/valkey.json"
+
 REFUSE = "refuse"
 REPLACE = "replace"
 FLUSH = "flush"
@@ -217,6 +220,13 @@ def load_state(content: Mapping[str, Any]) -> State:
             f"Cannot parse the state of the last restore: {error!r}",
             "Delete the valkey.json state file under backup_dir",
         ) from error
+
+
+def describe_unfinished(state: State | None) -> str:
+    """Return a description of a restore or rollback that is unfinished, or an empty string."""
+    if state is None or state.reached == DONE:
+        return ""
+    return f"The Valkey {'rollback to' if state.returning else 'restore of'} {state.label}"
 
 
 def is_same(state: State | None, label: str, members: Iterable[str]) -> bool:

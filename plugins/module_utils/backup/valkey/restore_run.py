@@ -14,6 +14,7 @@ from threading import Event, Lock
 
 from ...figures import quantity
 from ...files.content import make_folders, replace_file
+from ...progress import unfinished
 from ...progress.note import Note
 from ...refusal import Refusal
 from ...valkey import databases
@@ -26,7 +27,6 @@ from .restore import Part, Shard, State
 from .restore_replay import Replay
 from .restore_source import Source
 
-FOLDER = "restore"
 KEEP_SECONDS = 0.5
 
 
@@ -36,6 +36,7 @@ class DesiredState:
 
     label defaults to the newest backup. existing is one of restore.EXISTING. compare is the number of keys to verify per shard (0 for
     all). parallel is the number of concurrent shards. budget is a time limit in seconds, or None. program is the local valkey-server.
+    choice is one of unfinished.CHOICES.
     """
 
     nodes: tuple[Endpoint, ...]
@@ -47,6 +48,7 @@ class DesiredState:
     parallel: int = 2
     budget: float | None = None
     program: str = restore_source.SERVER
+    choice: str = unfinished.AUTO
 
 
 @dataclass(frozen=True)
@@ -207,13 +209,24 @@ def leaving(folder: str) -> Iterator[None]:
         raise Refusal(str(error).rstrip("."), remedy) from error
 
 
+def _should_resume(desired: DesiredState, last: State | None) -> bool:
+    earlier = restore.describe_unfinished(last)
+    resumes = unfinished.should_resume(desired.choice, earlier)
+    if earlier and not resumes and not desired.label:
+        raise Refusal(
+            f"{earlier} is unfinished, and the latest backup may be the one that it took of the previous data",
+            "Nothing was changed. Choose the backup with restore_label",
+        )
+    return resumes
+
+
 class Restoring:
     """One run of a restore."""
 
     def __init__(self, desired: DesiredState, options: Options) -> None:
         self.desired = desired
         self.options = options
-        self.record = _Record(os.path.join(desired.backup_dir, FOLDER, f"{backup.ENGINE}.json"))
+        self.record = _Record(os.path.join(desired.backup_dir, restore.STATE_FILE))
         self.target = Target(desired.nodes, Fleet(options))
         self._begin = time.monotonic()
 
@@ -226,9 +239,10 @@ class Restoring:
         last = self.record.read()
         view = self.target.inspect()
         members = [node.id for node in view.members]
-        label = self.desired.label or (last.label if last and last.reached != restore.DONE else "")
-        going_on = restore.is_same(last, label, members)
-        if last and last.reached != restore.DONE and not going_on:
+        resumes = _should_resume(self.desired, last)
+        label = self.desired.label or (last.label if last and resumes else "")
+        going_on = resumes and restore.is_same(last, label, members)
+        if last and resumes and not going_on:
             raise Refusal(
                 f"A restore of {last.label} is unfinished ({self.record.path})",
                 f"Resume that restore (label={last.label}) or roll it back (action=rollback) before starting another",
@@ -268,6 +282,8 @@ class Restoring:
         shards = restore.shards_of(manifest)
         total = sum(shard.keys for shard in shards)
         before = state.seconds
+        if self.desired.choice == unfinished.RESTART and (last := self.record.read()):
+            self._stop_sources(last.label)
         state = self.record.keep(self._make_room(self.record.keep(state), view))
         folder = os.path.join(self.desired.backup_dir, backup.ENGINE, state.label)
         todo = [shard for shard in shards if not state.parts.get(shard.name, Part()).done]
@@ -303,7 +319,7 @@ class Restoring:
         if lost:
             raise Refusal(
                 f"{lost} restored keys without a TTL are missing from the cluster",
-                "Find out what is deleting keys, then flush the cluster and rerun the restore",
+                "Find out what is deleting keys, then rerun the restore with restore_existing=flush and restore_unfinished=restart",
             )
 
     def begun(self) -> State:
@@ -323,9 +339,10 @@ class Restoring:
         state = self.begun()
         if state.returning and state.reached == restore.DONE:
             raise Refusal("The last restore has already been rolled back", "To restore a backup, specify its label")
-        if not state.returning:
+        # Clients may have changed the keys that an interrupted rollback has loaded, so it starts over unless it is told to resume.
+        if not state.returning or self.desired.choice in (unfinished.FAIL, unfinished.RESTART):
             state = self._undone(state)
-        self.desired = replace(self.desired, label=state.label)
+        self.desired = replace(self.desired, label=state.label, choice=unfinished.AUTO)
         return state
 
     def _stop_sources(self, label: str) -> None:
@@ -428,7 +445,7 @@ class _Crew:
                 source.stop()
                 raise Refusal(
                     f"{len(wrong)} of {compared} keys from {shard.file} are missing or different in the cluster, including {wrong[0]}",
-                    "Find out what is writing to the cluster, then flush the cluster and rerun the restore",
+                    "Find out what is writing to the cluster, then rerun with restore_existing=flush and restore_unfinished=restart",
                 )
         source.stop()
         self._keep(shard.name, replace(part, compared=compared), now=True)

@@ -1,0 +1,168 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What the data directory of a clone or a restore contains before Patroni starts, with real PostgreSQL and pgBackRest."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import shutil
+import subprocess
+import tempfile
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import pytest
+from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import access
+from postgresql_releases import lay_out, unpack
+from run_module import run_module
+
+pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="runs the servers as postgres")
+MARKER, PASSPHRASE = "unmasked-value", "the passphrase of the source"
+# Hashes do not compress, so the statistics of the notes are stored in a TOAST table and the marker stays searchable.
+SOURCE = f"""
+CREATE ROLE removed LOGIN PASSWORD 'old'; CREATE ROLE locked LOGIN PASSWORD 'old'; CREATE ROLE other LOGIN PASSWORD 'old';
+CREATE DATABASE shop;
+\\connect shop
+CREATE TABLE customers AS SELECT id, '{MARKER}' || id % 3 AS email, md5(id::text) || '{MARKER}' || md5((-id)::text) AS note
+FROM generate_series(1, 300) id;
+CREATE INDEX ON customers (lower(email));
+CREATE STATISTICS both_columns (mcv) ON email, note FROM customers;
+ANALYZE;
+"""
+AFTER_BACKUP = f"INSERT INTO customers VALUES (0, '{MARKER}', ''); ANALYZE customers"
+PREPARED = "BEGIN; CREATE TABLE pending (); PREPARE TRANSACTION 'pending'"
+MASK = f"""
+DO $$ BEGIN UPDATE customers SET email = 'masked', note = NULL WHERE email LIKE '{MARKER}%'; END $$;
+VACUUM FULL customers"""
+
+
+@dataclass
+class Site:
+    """A repository with a backup of the source, and the programs that read it."""
+
+    root: Path
+    bin_dir: Path
+
+    @property
+    def repository(self) -> dict[str, Any]:
+        return {"number": 1, "type": "disk", "path": str(self.root / "repository"), "passphrase": PASSPHRASE}
+
+    def environment(self, data: str) -> dict[str, str]:
+        paths = {"pg1_path": self.root / data, "pg1_socket_path": self.root, "lock_path": self.root / "lock"}
+        return access.environment([self.repository], compress_type="lz4", **paths)
+
+    def run(self, *command: object, given: str = "") -> str:
+        environment = {"PATH": f"{self.bin_dir}:{os.environ['PATH']}", **self.environment("source")}
+        done = subprocess.run(
+            list(map(str, command)), input=given, env=environment, user="postgres", cwd="/",
+            capture_output=True, text=True, check=False, timeout=120,
+        )  # fmt: skip
+        assert done.returncode == 0, done.stdout + done.stderr
+        return done.stdout.strip()
+
+    def sql(self, text: str, database: str = "postgres") -> str:
+        return self.run("psql", "-XAtq", "--set=ON_ERROR_STOP=1", f"--host={self.root}", database, given=text)
+
+    @contextlib.contextmanager
+    def running(self, data: str) -> Iterator[None]:
+        archiving = f"--options=--archive_mode={data == 'source'}"
+        self.run("pg_ctl", "start", "-D", self.root / data, "-l", self.root / f"{data}.log", archiving)
+        try:
+            yield
+        finally:
+            self.run("pg_ctl", "stop", "-D", self.root / data)
+
+    def restore(self, data: str, plan: dict[str, Any] | None = None, **options: Any) -> None:
+        """Run the steps that precede the start of Patroni. plan overrides a part of the plan."""
+        options |= {"name": "a", "version": "17", "bin_dir": str(self.bin_dir), "shared_buffers": "16MB"}
+        options |= {"data_dir": str(self.root / data), "state_dir": str(self.root / f"{data}-state")}
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setenv("PATH", f"{self.bin_dir}:{os.environ['PATH']}")
+            for name, value in ({} if "clone" in options else self.environment(data)).items():
+                patch.setenv(name, value)
+            host = run_module("_pgbackrest_restore", {**options, "step": "inspect"})["host"]
+            request = {"step": "plan", "hosts": [host], "request": {"type": "latest"}}
+            state = run_module("_pgbackrest_restore", options | request)["restore"]
+            state["plan"] |= plan or {}
+            run_module("_pgbackrest_restore", {**options, "step": ["begin", "restore", "verify"], "restore": state})
+
+
+@pytest.fixture(scope="module")
+def site() -> Iterator[Site]:
+    with tempfile.TemporaryDirectory(prefix="holdfast-clone-") as name:
+        root = Path(name)
+        shutil.chown(root, "postgres")
+        root.chmod(0o755)
+        site = Site(root, lay_out("trixie", 17, root))
+        package = unpack("trixie", "pgbackrest")
+        loader = next(path for path in package.rglob("ld-linux*.so.*") if path.is_file() and not path.is_symlink())
+        wrapper = site.bin_dir / "pgbackrest"
+        command = f'"{loader}" --library-path "{loader.parent}" --argv0 "{wrapper}" "{package}/usr/bin/pgbackrest"'
+        wrapper.write_text(f'#!/bin/sh\nexec {command} "$@"\n')
+        wrapper.chmod(0o755)
+        site.run("initdb", "--no-sync", "--data-checksums", "--locale=C.UTF-8", root / "source")
+        with (root / "source/postgresql.conf").open("a") as stream:
+            stream.write(
+                f"listen_addresses = ''\nunix_socket_directories = '{root}'\nfsync = off\nmax_prepared_transactions = 1\n"
+                "shared_preload_libraries = pg_stat_statements\nlogging_collector = on\nlog_statement = mod\n"
+                "archive_mode = on\narchive_command = 'pgbackrest --stanza=source archive-push %p'\n"
+            )
+        with site.running("source"):
+            site.sql(SOURCE)
+            site.run("pgbackrest", "--stanza=source", "stanza-create")
+            site.run("pgbackrest", "--stanza=source", "--start-fast", "--repo1-bundle", "backup")
+            site.sql(f"{AFTER_BACKUP};\n{PREPARED}", "shop")
+            site.run("pgbackrest", "--stanza=source", "check")
+        yield site
+
+
+@pytest.fixture(scope="module")
+def clone(site: Site) -> Path:
+    """The data directory of a masked clone. Its clone_sql also saves the environments of all processes that it can read."""
+    environments = f"cat /proc/$PPID/environ /proc/self/environ > {site.root}"
+    queries = [MASK, f"COPY (SELECT) TO PROGRAM '{environments}/server; cat'", f"\\! {environments}/psql"]
+    queries.append(f"\\! cat {site.root}/clone/*.conf {site.root}/clone/postmaster.opts > {site.root}/configuration")
+    sql = [{"database": "shop", "query": query} for query in queries]
+    options = json.dumps({"source": "source", "sql": sql, "spool_dir": str(site.root / "spool")})
+    site.restore("clone", stanza="staging", clone=options, sources=json.dumps([site.repository]))
+    return site.root / "clone"
+
+
+def find_marker(directory: Path) -> list[str]:
+    files = (path for path in directory.rglob("*") if path.is_file())
+    return [str(path.relative_to(directory)) for path in files if MARKER.encode() in path.read_bytes()]
+
+
+def test_masked_values_are_in_no_file_of_the_clone(site: Site, clone: Path) -> None:
+    """The clone's replicas, backups and archive are copies of these files, and of the WAL that is written from them."""
+    assert {path.split("/")[0] for path in find_marker(site.root / "source")} >= {"base", "log", "pg_wal"}
+    assert find_marker(clone) == []
+    with site.running("clone"):
+        assert site.sql("SELECT most_common_vals FROM pg_stats WHERE attname = 'email'", "shop") == "{masked}"
+        assert site.sql("SELECT count(*) FROM customers", "shop") == "301"
+        # The first change to a page copies all of it to the WAL.
+        site.sql("ANALYZE", "shop")
+    assert find_marker(clone) == []
+
+
+@pytest.mark.usefixtures("clone")
+@pytest.mark.parametrize(
+    ("source", "expected"), [("server", "PATH="), ("psql", "PATH="), ("configuration", "archive-get")]
+)
+def test_clone_sql_cannot_read_the_credentials_of_the_source(site: Site, source: str, expected: str) -> None:
+    text = (site.root / source).read_text()
+    assert expected in text
+    assert PASSPHRASE not in text
+
+
+@pytest.mark.full
+def test_restore_brings_back_no_revoked_login(site: Site) -> None:
+    site.restore(
+        "restored", {"retired_roles": ["removed", "pg_monitor"]}, stanza="source", locked_users=["locked", "unknown"]
+    )
+    with site.running("restored"):
+        found = site.sql("SELECT rolname, rolcanlogin, rolpassword IS NULL FROM pg_authid WHERE oid > 16383 ORDER BY 1")
+    assert found.split() == ["locked|f|f", "other|t|f", "removed|f|t"]
