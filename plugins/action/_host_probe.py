@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 import contextlib
+import ipaddress
 import time
 
 from ..module_utils.refusal import Refusal
@@ -62,7 +63,26 @@ class ActionModule(RemoteAction):
         if "monitoring" in task_vars.get("group_names", ()):
             with contextlib.suppress(Refusal, LookupError, TypeError, ValueError):
                 options["targets"] = self._targets(task_vars)
+        if self._task.args.get("check_addresses"):
+            with contextlib.suppress(Refusal, LookupError, TypeError, ValueError):
+                options["claims"] = self._list_claims(own, task_vars)
         return options
+
+    def _list_claims(self, own, task_vars):
+        """Return the `claims` option. Raises ValueError for an invalid address."""
+        name, balancers = task_vars["inventory_hostname"], task_vars["groups"].get("balancer", ())
+        others = {host: variables.of_inventory_host(self._loader, task_vars["hostvars"], host) for host in balancers}
+        addresses = {
+            host: str(ipaddress.ip_address(one["cluster_address"])) for host, one in {**others, name: own}.items()
+        }
+        vip = str(ipaddress.ip_address(own["cluster_vip"])) if name in balancers and own["cluster_vip"] else ""
+        return {
+            "address": addresses.pop(name),
+            "vip": vip,
+            "interface": own["cluster_vip_interface"],
+            "peers": list(addresses.values()),
+            "port": int(own["cluster_port_pgbouncer"]) if vip and own["haproxy_vip_command"] else 0,
+        }
 
     def _targets(self, task_vars):
         cluster = variables.of_inventory(self._loader, task_vars)

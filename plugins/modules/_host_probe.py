@@ -78,6 +78,16 @@ options:
     type: list
     elements: dict
     default: []
+  check_addresses:
+    description: Whether the action plugin sets O(claims) from the inventory.
+    type: bool
+    default: false
+  claims:
+    description:
+      - The addresses that the host will use, with the keys V(address) (its cluster address), V(vip), V(interface) (of the virtual IP)
+        and V(peers) (the addresses of the other load balancers).
+      - For a floating IP, V(port) is a TCP port to which the module connects, because ARP does not show who has the address.
+    type: dict
   check_packages:
     description: Whether to check that APT can install any required packages that are missing.
     type: bool
@@ -253,6 +263,15 @@ unreached:
   elements: dict
   returned: always
   sample: [{host: node2, address: 192.0.2.12, port: 9100, reason: timed out}]
+claims:
+  description:
+    - V(address) and V(vip) list the MAC addresses of the other machines that answer for these O(claims), except those of V(peers).
+      The cluster address is checked only if it is new.
+    - V(vip_accepts) is true if the floating IP accepts connections. V(keepalived) is V(managed) or V(foreign) if keepalived is
+      configured. V(own) lists the host's MAC addresses, and V(error) is set if the network could not be queried.
+  type: dict
+  returned: always
+  sample: {address: [], vip: ["02:00:00:00:00:09"], keepalived: managed, own: ["02:00:00:00:00:01"]}
 recovery:
   description: Saved state of the disaster recovery in progress. Empty if there is none.
   type: dict
@@ -303,8 +322,10 @@ managed:
     legacy_authentication: {description: Whether PostgreSQL still accepts client certificates issued by release 0.1., type: bool}
 """
 
+import contextlib
 import ctypes
 import glob
+import ipaddress
 import json
 import locale
 import os
@@ -323,7 +344,7 @@ from ..module_utils.apt import probe as apt
 from ..module_utils.apt import versions
 from ..module_utils.apt.host import PACKAGE_SOURCE
 from ..module_utils.files import mounts
-from ..module_utils.kernel import watchdog
+from ..module_utils.kernel import neighbors, watchdog
 from ..module_utils.running import finished
 from ..module_utils.tls.ca import digests
 
@@ -465,6 +486,46 @@ def unreached(targets):
     with ThreadPoolExecutor(PARALLEL_HANDSHAKES) as workers:
         reasons = workers.map(handshake, targets)
     return [{**target, "reason": reason} for target, reason in zip(targets, reasons, strict=True) if reason]
+
+
+def find_rivals(address, peers, near, interface=""):
+    """Return the MAC addresses that answer for an address but for none of the peers. Raises OSError.
+
+    The query is sent on `interface` or, by default, on the one that has the address `near`.
+    """
+    wanted = ipaddress.ip_address(address)
+    for item in interfaces():
+        own = ipaddress.ip_interface(f"{item['address']}/{item['prefix']}")
+        if own.version == wanted.version and (item["name"] == interface or (not interface and item["address"] == near)):
+            peers = [peer for peer in peers if ipaddress.ip_address(peer).version == wanted.version]
+            owners = neighbors.find_owners(item["name"], str(own), [address, *peers])
+            return sorted(set(owners[address]).difference(*(owners[peer] for peer in peers)))
+    return []
+
+
+def inspect_claims(claims, etc):
+    """Return the `claims` result."""
+    if not claims:
+        return {}
+    address, vip, config = claims["address"], claims["vip"], read_text(os.path.join(etc, "keepalived/keepalived.conf"))
+    found = {
+        "own": sorted({read_text(path).strip() for path in glob.glob("/sys/class/net/*/address")}),
+        "keepalived": config.strip() and ("managed" if "/etc/keepalived/vip check" in config else "foreign"),
+    }
+    # A load balancer that was just deleted from the inventory is still a peer. Those of a copied and renumbered host are not.
+    listed = re.search(rf"unicast_src_ip {re.escape(address)}\s+unicast_peer {{([^}}]*)", config)
+    former = re.findall(r"^\s*([0-9a-fA-F]*[.:][0-9a-fA-F.:]+)", listed[1], re.MULTILINE) if listed else []
+    try:
+        if read_text(os.path.join(etc, "holdfast/address")).strip() != address:
+            found["address"] = find_rivals(address, [], address)
+        if vip:
+            found["vip"] = find_rivals(vip, [*claims["peers"], *former], address, claims["interface"])
+    except OSError as error:
+        found["error"] = error.strerror or str(error)
+    if claims.get("port") and found["keepalived"] != "managed":
+        with contextlib.suppress(OSError), socket.create_connection((vip, claims["port"]), 1):
+            found["vip_accepts"] = True
+    return found
 
 
 def socket_owners(inodes):
@@ -685,6 +746,8 @@ def main():
             "watchdog_device": {"type": "path", "default": watchdog.DEFAULT_DEVICE},
             "initdb": {"type": "raw", "default": []},
             "targets": {"type": "list", "elements": "dict", "default": []},
+            "check_addresses": {"type": "bool", "default": False},
+            "claims": {"type": "dict"},
             "check_packages": {"type": "bool", "default": False},
             "wanted": {"type": "dict"},
         },
@@ -693,7 +756,10 @@ def main():
     if module.params["wanted"]:
         check_packages(module)
     try:
-        result = probe(module.params)
+        # Waiting for answers from the network takes longer than everything else.
+        with ThreadPoolExecutor(1) as worker:
+            claims = worker.submit(inspect_claims, module.params["claims"], module.params["etc"])
+            result = {**probe(module.params), "claims": claims.result()}
     except OSError as error:
         module.fail_json(msg=f"Cannot inspect the host: {error}.")
     readings = {"wall": wall, "synchronized": synchronized(), "elapsed": time.monotonic() - started}

@@ -168,6 +168,7 @@ class Probe:
     unreached: tuple[Unreached, ...] = ()
     recovering: bool = False
     watchdog: Mapping[str, Any] = field(default_factory=dict)
+    claims: Mapping[str, Any] = field(default_factory=dict)
 
     @classmethod
     def from_result(cls, result: Mapping[str, Any]) -> Probe:
@@ -197,6 +198,7 @@ class Probe:
             missing_locales=tuple(result["missing_locales"]),
             address=result["address"],
             watchdog=result["managed"]["watchdog"],
+            claims=result.get("claims", {}),
             recovering=bool(result.get("recovery")),
             postgresql_version=result["postgresql_version"],
             postgresql_programs=frozenset(result["postgresql_programs"]),

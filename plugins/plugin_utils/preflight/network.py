@@ -364,6 +364,67 @@ def balancer_peers(inventory: Inventory) -> Iterator[Problem]:
             )
 
 
+@rule("address_in_use", "address_unchecked")
+def address_in_use(inventory: Inventory) -> Iterator[Problem]:
+    """Reject a new host address on which another machine also answers, such as the host that is being replaced."""
+    for host, probe in inventory.probed():
+        if rivals := sorted(set(probe.claims.get("address", ())).difference(probe.claims.get("own", ()))):
+            yield Problem(
+                rule="address_in_use",
+                hosts=(host.name,),
+                subject="cluster_address",
+                found=f"{host.address}, on which another machine ({', '.join(rivals)}) also answers",
+                allowed="an address that only this host uses",
+                remedy="Shut down the other machine, or assign a free address to this host.",
+            )
+        if error := probe.claims.get("error"):
+            yield Problem(
+                rule="address_unchecked",
+                hosts=(host.name,),
+                subject="",
+                found=f"cannot check whether another machine uses the cluster's addresses: {error}",
+                allowed="a host that can send ARP or neighbor discovery requests (CAP_NET_RAW)",
+                remedy="Verify manually that cluster_address and cluster_vip are not in use elsewhere.",
+                warning=True,
+            )
+
+
+@rule("vip_in_use", "vip_keepalived", reads=("cluster_vip_interface",))
+def vip_in_use(inventory: Inventory) -> Iterator[Problem]:
+    """Reject a virtual IP that another machine answers on, and a keepalived that serves someone else."""
+    balancers = inventory.members("balancer")
+    claims = {host.name: host.probe.claims for host in balancers if host.probe}
+    ours = {mac for found in claims.values() for mac in found.get("own", ())}
+    # A connection does not show who accepted it, so it counts only if none of our load balancers can have the address.
+    is_new = len(claims) == len(balancers) and all(found.get("keepalived") != "managed" for found in claims.values())
+    for host in balancers:
+        found, vip = claims.get(host.name, {}), host.value("cluster_vip")
+        rivals = ", ".join(sorted(set(found.get("vip", ())) - ours))
+        # On a separate network, a load balancer that was not probed may not answer for its cluster address.
+        if (
+            host.value("cluster_vip_interface")
+            and len(claims) < len(balancers)
+            and found.get("keepalived") == "managed"
+        ):
+            rivals = ""
+        if rivals or (is_new and found.get("vip_accepts")):
+            yield _vip_problem(
+                "vip_in_use",
+                host,
+                f"{vip}, on which another machine ({rivals or 'with an open PgBouncer port'}) already answers",
+                "an address that is free or held by one of this cluster's load balancers",
+            )
+        if vip and found.get("keepalived") == "foreign":
+            yield Problem(
+                rule="vip_keepalived",
+                hosts=(host.name,),
+                subject="/etc/keepalived/keepalived.conf",
+                found="a keepalived configuration that this collection did not write, and would replace",
+                allowed="no other use of keepalived on a load balancer that has a virtual IP",
+                remedy="Move its addresses to another host, then stop keepalived and delete the file.",
+            )
+
+
 def _evaluate_vip(text: str, host: Host, inventory: Inventory) -> Iterator[Problem]:
     vip = parse_address(text)
     if vip is None:

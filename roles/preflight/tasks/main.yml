@@ -4,6 +4,7 @@
 - name: Inspect the host and check package availability
   holdfast.persistence._host_probe:
     check_packages: "{{ 'package_unavailable' not in preflight_skip_rules }}"
+    check_addresses: true
   # The cluster role reuses this result instead of probing again.
   register: cluster_probe # noqa: var-naming[no-role-prefix]
   when: group_names | intersect(['etcd', 'postgresql', 'balancer', 'valkey', 'backup', 'monitoring']) | length > 0

@@ -242,3 +242,31 @@ def test_a_locale_is_asked_of_the_c_library_and_nothing_is_left_set():
     before = host_probe.locale.setlocale(host_probe.locale.LC_ALL)
     assert host_probe.missing_locales(["C.UTF-8", "C", "xx_XX.UTF-8"]) == ["xx_XX.UTF-8"]
     assert host_probe.locale.setlocale(host_probe.locale.LC_ALL) == before
+
+
+KEEPALIVED = """
+    script "/etc/keepalived/vip check"
+    unicast_src_ip 192.0.2.11
+    unicast_peer {
+        192.0.2.12 min_ttl 255
+        192.0.2.13 min_ttl 255
+    }
+"""
+
+
+@pytest.mark.parametrize(
+    ("address", "config", "expected"),
+    [
+        ("192.0.2.11", KEEPALIVED, ("managed", ["192.0.2.12", "192.0.2.13"])),
+        # A copy of a production host that has been given another address.
+        ("192.0.2.21", KEEPALIVED, ("managed", [])),
+        ("192.0.2.11", "vrrp_instance web {}", ("foreign", [])),
+    ],
+)
+def test_configured_peers_may_hold_the_vip(tmp_path, monkeypatch, address, config, expected):
+    (tmp_path / "keepalived").mkdir()
+    (tmp_path / "keepalived/keepalived.conf").write_text(config)
+    monkeypatch.setattr(host_probe, "find_rivals", lambda _address, allowed, *_more: allowed)
+    claims = {"address": address, "vip": "192.0.2.100", "interface": "", "peers": []}
+    found = host_probe.inspect_claims(claims, str(tmp_path))
+    assert (found["keepalived"], found["vip"]) == expected

@@ -152,6 +152,26 @@ class TestNetwork:
         assert "node3" in problem.remedy
         assert "vip_peers" not in limited.variables(cluster_hosts_down=["node3"]).rules()
 
+    def test_vip_may_be_held_only_by_a_balancer(self, sample):
+        seen = sample.variables(cluster_vip="192.0.2.100").probe("node1", claims={"vip": ["02:00:00:00:00:02"]})
+        assert "02:00:00:00:00:02" in seen.only("vip_in_use").found
+        assert seen.probe("node2", claims={"own": ["02:00:00:00:00:02"]}).rules() == []
+
+    def test_floating_ip_that_accepts_connections_before_the_first_deployment(self, sample):
+        seen = sample.variables(cluster_vip="192.0.2.100").probe("node1", claims={"vip_accepts": True})
+        assert seen.rules() == ["vip_in_use"]
+        assert seen.probe("node2", claims={"keepalived": "managed"}).rules() == []
+        assert "vip_in_use" not in seen.host("node2", probe=None).rules()
+
+    def test_keepalived_of_another_service(self, sample):
+        seen = sample.probe("node1", claims={"keepalived": "foreign"})
+        assert seen.rules() == []
+        assert seen.variables(cluster_vip="192.0.2.100").rules() == ["vip_keepalived"]
+
+    def test_address_in_use_or_unchecked(self, sample):
+        assert sample.probe("node1", claims={"address": ["02:00:00:00:00:09"]}).rules() == ["address_in_use"]
+        assert sample.probe("node1", claims={"error": "Operation not permitted"}).only("address_unchecked").warning
+
     def test_two_instances_on_one_port(self, sample):
         problem = sample.variables(valkey_instances=[{"port": 7001}, {"port": 7001}]).only("port_clash")
         assert problem.found == "Valkey instance 7001 declared 2 times"
