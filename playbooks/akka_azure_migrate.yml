@@ -9,6 +9,9 @@
   vars:
     __playbook: akka_azure_migrate
 
+- name: Acquire the run lock
+  ansible.builtin.import_playbook: _common/lock.yml
+
 - name: Read the journal from Azure
   hosts: backup[0]
   gather_facts: false

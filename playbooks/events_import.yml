@@ -8,6 +8,9 @@
   vars:
     __playbook: events_import
 
+- name: Acquire the run lock
+  ansible.builtin.import_playbook: _common/lock.yml
+
 - name: Validate the import options
   hosts: backup[0]
   gather_facts: false

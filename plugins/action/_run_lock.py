@@ -11,16 +11,55 @@ import getpass
 import json
 import os
 import shlex
+import signal
 import socket
 import time
+from pathlib import Path
+from uuid import uuid4
 
 from ansible import context
 from ansible.errors import AnsibleConnectionFailure
 
 from ..modules._run_lock import ARGUMENTS
+from ..plugin_utils import run_state
 from ..plugin_utils.remote import RemoteAction
 
-RENEWED_AFTER = 10
+TICK_SECONDS = 0.25
+RETRY_SECONDS = 2
+COMMAND_SECONDS = 30
+# The share of the expiration time for which a renewal is trusted. The rest allows a task that has just started to reach its host.
+LEASE_SHARE = 0.75
+RANDOM_ID = str(uuid4())
+
+# These are shell scripts, because a release upgrade can break Python on a host.
+# `$claim` exists if this run has held the lock since the last boot, which empties /run. `$lock.begun` names the last run that acquired it.
+RENEW = r"""
+directory=$(dirname "$lock")
+[ -d "$directory" ] || [ -e /etc/holdfast/cluster-name ] || { echo lock=unneeded; exit; }
+umask 077; [ -d "$directory" ] || install -d "$directory" || exit
+exec 9>>"$lock.guard" && flock -w 10 9 || exit
+if ! grep -qsF "$id" "$lock"; then
+  if [ -e "$claim" ] || { [ -e "$lock.begun" ] && [ "$alone" = True ]; }; then
+    echo lock=lost; cat "$lock" 2>/dev/null || cat "$lock.begun"; exit
+  fi
+  # Another run has come first after a reboot. It fails on the other hosts, and then releases this one.
+  [ ! -e "$lock" ] || { echo lock=contested; exit; }
+  printf '%s\n' "$note" > "$lock" || exit
+fi
+touch "$lock" "$claim" || exit
+exec 9>&-
+for entry in $disruptions; do
+  mkdir -p "$directory/disruptions" && echo $(($(date +%s) - ${entry#*=})) > "$claim.new" &&
+    mv "$claim.new" "$directory/disruptions/${entry%=*}"
+done
+echo lock=held
+# Return as soon as the lock changes, so that the next renewal reports it.
+while [ $((ticks -= 1)) -ge 0 ] && read -r line < "$lock" && [ "${line#*"$id"}" != "$line" ]; do sleep "$tick"; done
+"""
+RELEASE = r"""{ flock -w 10 9 && grep -qsF "$id" "$lock" && rm -f "$lock"; } 9>>"$lock.guard"; rm -f "$claim" """
+
+# Ansible imports an action in its main process.
+run_state.install_hooks()
 
 
 class ActionModule(RemoteAction):
@@ -29,21 +68,19 @@ class ActionModule(RemoteAction):
     def run(self, tmp=None, task_vars=None):
         result = super().run(tmp, task_vars)
         _spec, arguments = self.validate_argument_spec(ARGUMENTS)
-        main = os.getppid()
-        identity = identity_of(main)
-        arguments.update(id=identity, who=who(main))
+        main, host = os.getppid(), self._task.delegate_to or task_vars["inventory_hostname"]
+        arguments.update(id=identity_of(main), who=who(main))
+        sent = time.time()
         try:
             answer = self._note(arguments, task_vars)
         except AnsibleConnectionFailure as error:
             # --limit can exclude a host that is down. ignore_unreachable would still end a play that has any_errors_fatal.
-            self._display.warning(
-                f"{self._task.delegate_to} is unreachable, so the run lock was not acquired on it: {error}"
-            )
+            self._display.warning(f"{host} is unreachable, so the run lock was not acquired on it: {error}")
             return {**result, "changed": False, "taken": False}
         if is_dead(answer.get("holder", "")):
             answer = self._note({**arguments, "dead": answer["holder"]}, task_vars)
-        if answer.get("taken"):
-            self._keep(main, identity, arguments["path"])
+        if answer.get("taken") and run_state.extend_lease(host, sent + LEASE_SHARE * arguments["seconds"]):
+            Renewer(self._low_level_execute_command, main, host, arguments).start()
         return {**result, **answer}
 
     def _note(self, arguments, task_vars):
@@ -51,7 +88,15 @@ class ActionModule(RemoteAction):
             module_name="holdfast.persistence._run_lock", module_args=arguments, task_vars=task_vars
         )
 
-    def _keep(self, main, identity, path):
+
+class Renewer:
+    """Renews the lock on one host, copies the run's disruptions there, and stops the run if the lock is lost."""
+
+    def __init__(self, execute, main, host, arguments):
+        self._execute, self._main, self._host, self._lock = execute, main, host, arguments
+        self._disruptions, self._published = set(), set()
+
+    def start(self):
         """Start the renewal process, detached from the terminal and the playbook's process group."""
         child = os.fork()
         if child:
@@ -60,36 +105,101 @@ class ActionModule(RemoteAction):
         try:
             os.setsid()
             if os.fork() == 0:
-                self._renew(main, identity, path)
+                nowhere = os.open(os.devnull, os.O_RDWR)
+                for descriptor in (0, 1, 2):
+                    os.dup2(nowhere, descriptor)
+                self._renew_until_exit()
         finally:
             os._exit(0)
 
-    def _renew(self, main, identity, path):
-        nowhere = os.open(os.devnull, os.O_RDWR)
-        for descriptor in (0, 1, 2):
-            os.dup2(nowhere, descriptor)
-        mine = f"grep -qsF {shlex.quote(identity)} {shlex.quote(path)}"
-        # A reboot empties /run. A host that has left the cluster is not locked again, and `set -C` keeps another run's lock.
-        note = shlex.quote(json.dumps({"id": identity, "who": who(main)}))
-        restore = (
-            f"test -e /etc/holdfast/cluster-name && install -d {shlex.quote(os.path.dirname(path))}"
-            f" && set -C && printf '%s\\n' {note} > {shlex.quote(path)}"
-        )
-        due = time.monotonic() + RENEWED_AFTER
-        while lives(main):
-            time.sleep(0.5)
-            if time.monotonic() >= due:
-                due = time.monotonic() + RENEWED_AFTER
-                # Ignore errors and retry at the next interval. The lock expires on a host that stays unreachable.
-                with contextlib.suppress(Exception):
-                    self._low_level_execute_command(f"if {mine}; then touch {shlex.quote(path)}; else {restore}; fi")
-        with contextlib.suppress(Exception):
-            self._low_level_execute_command(f"{mine} && rm -f {shlex.quote(path)}")
+    def _renew_until_exit(self):
+        output = "lock=held"
+        while not is_dead(self._lock["id"]):
+            # The shared state disappears when the run ends.
+            with contextlib.suppress(OSError):
+                self._disruptions = run_state.read_disruptions()
+                is_urgent = "lock=held" not in output or not self._disruptions <= self._published
+                output = self._renew(0 if is_urgent else self._lock["seconds"] / 6)
+                # Retry after an error. The lease runs out if the host stays unreachable.
+                deadline = time.monotonic() + RETRY_SECONDS
+                while "lock=held" not in output and time.monotonic() < deadline and not self._has_news():
+                    time.sleep(TICK_SECONDS)
+        self._run(RELEASE, lambda: False)
+
+    def _renew(self, seconds):
+        """Renew the lock, then watch it for some seconds. Return the script's output."""
+        sent, alone = time.time(), not run_state.has_lease(other_than=self._host)
+        # Send ages, because the controller's clock may differ. Alerts compare the start with their own, so it must not be too late.
+        ages = [
+            f"{name}={int(sent - start) + 2}"
+            for name, start, ended in self._disruptions
+            if not ended or (name, start, ended) not in self._published
+        ]
+        variables = {"ticks": int(seconds / TICK_SECONDS), "tick": TICK_SECONDS, "disruptions": " ".join(ages)}
+        # Only the wait is interrupted, so that frequent changes cannot prevent a renewal.
+        output = self._run(RENEW, lambda: seconds and self._has_news(), seconds, alone=alone, **variables)
+        if "lock=held" in output or "lock=unneeded" in output:
+            run_state.extend_lease(self._host, sent + LEASE_SHARE * self._lock["seconds"])
+            self._published = self._disruptions
+        elif "lock=contested" in output:
+            run_state.extend_lease(self._host, 0)
+        elif "lock=lost" in output and not is_dead(self._lock["id"]):
+            run_state.stop_run(self._main, describe_loss(self._host, self._lock["id"], output))
+        return output
+
+    def _has_news(self):
+        """Return whether the run has ended or its disruptions have changed."""
+        return is_dead(self._lock["id"]) or run_state.read_disruptions() != self._disruptions
+
+    def _run(self, script, is_obsolete, seconds=0, **variables):
+        """Return a script's output, or an empty string if it fails, takes too long or becomes obsolete."""
+        path, identity, deadline = self._lock["path"], self._lock["id"], time.monotonic() + seconds + COMMAND_SECONDS
+        note = json.dumps({"id": identity, "who": self._lock["who"]})
+        variables.update(lock=path, claim=f"{path}.{identity}", id=json.dumps(identity), note=note)
+
+        def interrupt(*_details):
+            if time.monotonic() > deadline or is_obsolete():
+                signal.setitimer(signal.ITIMER_REAL, 0)
+                # Connection plugins catch and retry other exceptions.
+                raise KeyboardInterrupt
+
+        assignments = "".join(f"{name}={shlex.quote(str(value))}; " for name, value in variables.items())
+        signal.signal(signal.SIGALRM, interrupt)
+        with contextlib.suppress(Exception, KeyboardInterrupt):
+            try:
+                signal.setitimer(signal.ITIMER_REAL, TICK_SECONDS, TICK_SECONDS)
+                return self._execute(f"{assignments}{script.strip()}")["stdout"]
+            finally:
+                signal.setitimer(signal.ITIMER_REAL, 0)
+        return ""
+
+
+def describe_loss(host, identity, output):
+    """Return a sentence about the lock record that follows `lock=lost` in the output of RENEW."""
+    with contextlib.suppress(ValueError, LookupError, TypeError):
+        other = json.loads(output.partition("lock=lost")[2])
+        if other["id"] != identity:
+            return f"The lock on {host} was taken over by {other['who']}."
+    return f"The lock on {host} was removed."
+
+
+def identify_controller():
+    """Return an identifier for the space in which this process's PIDs are valid.
+
+    Containers can share the host name, machine ID and boot ID, but two PID namespaces that exist at the same time on one kernel have
+    different inode numbers (namespaces(7)).
+    """
+    try:
+        boot = Path("/proc/sys/kernel/random/boot_id").read_text(encoding="ascii").strip()
+        return f"{boot}-{os.stat('/proc/self/ns/pid').st_ino}"
+    except OSError:
+        # Without /proc, as on macOS, only the processes of this run share the identifier.
+        return RANDOM_ID
 
 
 def identity_of(main):
     """Return a unique identifier for the run."""
-    return f"{socket.gethostname()}:{main}:{started(main)}"
+    return f"{identify_controller()}:{main}:{started(main)}"
 
 
 def who(main):
@@ -99,25 +209,31 @@ def who(main):
 
 
 def started(process):
-    """Return the process start time, used to detect PID reuse, or an empty string if it is unavailable."""
+    """Return the process start time, used to detect PID reuse. It is `exited` for a zombie, and empty if it is unavailable."""
     try:
-        with open(f"/proc/{process}/stat", encoding="utf-8", errors="replace") as stream:
-            return stream.read().rpartition(")")[2].split()[19]
+        # /proc may have been mounted in another PID namespace.
+        if os.readlink("/proc/self") != str(os.getpid()):
+            return ""
+        fields = Path(f"/proc/{process}/stat").read_bytes().rpartition(b")")[2].decode().split()
     except OSError:
         return ""
+    return "exited" if fields[0] == "Z" else fields[19]
 
 
 def is_dead(identity):
-    """Return whether a run was started on this controller and its process has exited."""
-    machine, _colon, rest = identity.partition(":")
+    """Return whether a run was started in this PID namespace and its process is known to have exited."""
+    controller, _colon, rest = identity.partition(":")
     process, _colon, begun = rest.partition(":")
-    return machine == socket.gethostname() and process.isdigit() and bool(begun) and started(int(process)) != begun
+    if controller != identify_controller() or not process.isdigit():
+        return False
+    return not lives(int(process)) or (bool(begun) and started(int(process)) not in ("", begun))
 
 
 def lives(process):
-    """Return whether a process owned by the current user exists."""
+    """Return whether a process exists, even if /proc hides it because it belongs to another user."""
     try:
-        os.kill(process, 0)
+        with contextlib.suppress(PermissionError):
+            os.kill(process, 0)
     except ProcessLookupError:
         return False
     return True

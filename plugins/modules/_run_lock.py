@@ -17,6 +17,7 @@ description:
   - Creates a lock file on the host. While the lock is held, other runs fail with an error that identifies the holder.
   - The action plugin starts a background process on the controller that renews the lock and releases it when ansible-playbook exits for any
     reason. If the controller goes down, the lock expires after one minute.
+  - If the lock is removed or taken over, the background process stops the run. While the lock is expired on every host, no task starts.
   - In check mode, the lock is neither acquired nor checked.
 options:
   path:
@@ -69,7 +70,7 @@ holder:
   description: Identifier of the run that holds the lock.
   type: str
   returned: when another run holds the lock
-  sample: "controller:41832:1284519"
+  sample: "0c9f6c1e-5a0d-4c56-9d3e-7f1b2a8c4e60-4026531836:41832:1284519"
 """
 
 import json
@@ -114,8 +115,9 @@ def take(path: str, mine: dict[str, str], seconds: int, dead: str = "") -> tuple
         found = holder(path, seconds)
         if found and found["id"] not in (mine["id"], dead):
             return False, found
-        # The .begun file is kept for holdfast-metrics. Otherwise, a switchover between two scrapes would count as a failover.
-        for name in (path, f"{path}.begun"):
+        # The .begun file outlives the run, so that holdfast-metrics reports a run between two scrapes. The file named after the run
+        # allows the action plugin to distinguish a lost lock from a reboot.
+        for name in (path, f"{path}.begun", f"{path}.{mine['id']}"):
             replace_file(name, json.dumps(mine) + "\n", mode=0o600)
         return not found or found["id"] == dead, {}
     finally:

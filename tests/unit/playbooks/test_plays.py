@@ -24,6 +24,7 @@ CONTROLLER = {
     "ansible.builtin.meta",
     "ansible.builtin.set_fact",
     "holdfast.persistence._contract",
+    "holdfast.persistence._disruption",
     "holdfast.persistence._password_rotation",
     "holdfast.persistence._preflight",
     "holdfast.persistence._resolve",

@@ -3,17 +3,19 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import os
 import signal
-import socket
 import subprocess
 import sys
 import time
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 from ansible_collections.holdfast.persistence.plugins.action import _run_lock as action
+from ansible_collections.holdfast.persistence.plugins.action._disruption import select_services
 from ansible_collections.holdfast.persistence.plugins.modules._run_lock import take
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -53,9 +55,9 @@ def test_a_run_that_is_known_to_be_dead_is_forgotten_at_once(path: str) -> None:
 
 
 def test_only_a_run_of_this_controller_is_known_to_be_dead() -> None:
-    mine = f"{socket.gethostname()}:{os.getpid()}"
-    assert not action.is_dead(f"{mine}:{action.started(os.getpid())}")
-    assert action.is_dead(f"{mine}:1")
+    mine = action.identity_of(os.getpid())
+    assert not action.is_dead(mine)
+    assert action.is_dead(f"{mine.rpartition(':')[0]}:1")
     assert not action.is_dead("another:1:1")
     assert not action.is_dead("")
 
@@ -113,3 +115,143 @@ def test_the_lock_lives_as_long_as_its_run(tmp_path: Path, end: signal.Signals |
             first.send_signal(end)
         first.wait(timeout=120)
     wait_for(path, there=False)
+
+
+class Holder:
+    """A run that takes the lock, waits for a gate, and then changes a file, also in an `always` section."""
+
+    def __init__(self, directory: Path, *first: dict[str, object], seconds: int = 60) -> None:
+        self.path, self.gate, self.changed = (directory / name for name in ("run/run.lock", "gate", "changed"))
+        self.lock: dict[str, object] = {"holdfast.persistence._run_lock": {"path": str(self.path), "seconds": seconds}}
+        ready, change = directory / "ready", {"ansible.builtin.raw": f"touch {self.changed}"}
+        wait = {
+            "ansible.builtin.raw": f"touch {ready}; timeout 300 sh -c 'until [ -e {self.gate} ]; do sleep 0.1; done'"
+        }
+        self.process = subprocess.Popen(
+            playbook(directory, self.lock, *first, {"block": [wait, change], "always": [change]}),
+            env=ENVIRONMENT, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+        )  # fmt: skip
+        wait_for(ready, there=True)
+
+    def find_renewer(self) -> int:
+        """Return the PID of the renewal process, which is a fork of the run but no longer its child."""
+        own = Path(f"/proc/{self.process.pid}/cmdline").read_bytes()
+        for entry in Path("/proc").glob("[0-9]*"):
+            with contextlib.suppress(OSError):
+                parent = int((entry / "stat").read_text().rpartition(")")[2].split()[1])
+                if (entry / "cmdline").read_bytes() == own and self.process.pid not in (parent, int(entry.name)):
+                    return int(entry.name)
+        raise AssertionError("The lock is not being renewed.")
+
+    def finish(self) -> str:
+        """Open the gate and return the run's output."""
+        self.gate.touch()
+        return " ".join(self.process.communicate(timeout=120)[0].split())
+
+
+@contextlib.contextmanager
+def hold_lock(directory: Path, *first: dict[str, object], seconds: int = 60) -> Iterator[Holder]:
+    holder = Holder(directory, *first, seconds=seconds)
+    with holder.process:
+        try:
+            yield holder
+        finally:
+            holder.gate.touch()
+
+
+def test_a_container_with_the_same_host_name_does_not_take_over(tmp_path: Path) -> None:
+    container = ["unshare", "--map-root-user", "--pid", "--fork", "--mount-proc"]
+    with hold_lock(tmp_path) as first:
+        command = [*container, *playbook(tmp_path, first.lock)]
+        second = subprocess.run(command, env=ENVIRONMENT, capture_output=True, text=True, check=False)
+        assert "The cluster is locked by" in " ".join(second.stdout.split()), second.stdout + second.stderr
+        first.finish()
+        assert first.process.returncode == 0
+
+
+def test_a_rerun_does_not_wait_for_a_run_that_was_killed_with_its_renewer(tmp_path: Path) -> None:
+    with hold_lock(tmp_path) as first:
+        os.kill(first.find_renewer(), signal.SIGKILL)
+        first.process.kill()
+        assert first.path.exists()
+        subprocess.run(playbook(tmp_path, first.lock), env=ENVIRONMENT, capture_output=True, check=True)
+
+
+@pytest.mark.parametrize("loss", ["was taken over by bert", "was removed"])
+def test_a_run_that_loses_its_lock_stops(tmp_path: Path, loss: str) -> None:
+    with hold_lock(tmp_path) as first:
+        if "bert" in loss:
+            take(str(first.path), BERT, 0)
+        else:
+            first.path.unlink()
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            first.process.wait(timeout=8)
+        assert f"it lost the run lock. The lock on localhost {loss}." in first.finish()
+    assert (first.process.returncode, first.changed.exists()) == (2, False)
+    assert "bert" not in loss or json.loads(first.path.read_text()) == BERT
+
+
+@pytest.mark.parametrize("is_taken", [True, False], ids=["taken", "unused"])
+def test_no_task_starts_while_the_lock_is_expired(tmp_path: Path, is_taken: bool) -> None:
+    """This is a controller that resumes after a suspend, with the run ahead of the renewal process."""
+    with hold_lock(tmp_path, seconds=2) as first:
+        renewer = first.find_renewer()
+        os.kill(renewer, signal.SIGSTOP)
+        try:
+            while time.time() - first.path.stat().st_mtime < 2.1:
+                time.sleep(0.1)
+            if is_taken:
+                # The other run has finished by the time that this one resumes.
+                assert take(str(first.path), BERT, 2) == (True, {})
+                first.path.unlink()
+            first.gate.touch()
+            # No event shows that a task will not start.
+            time.sleep(1)
+            assert not first.changed.exists()
+        finally:
+            os.kill(renewer, signal.SIGCONT)
+        assert ("was taken over by bert" in first.finish()) == is_taken
+    assert first.changed.exists() != is_taken
+
+
+def test_a_lock_that_a_reboot_removed_is_restored(tmp_path: Path) -> None:
+    with hold_lock(tmp_path) as first:
+        first.path.parent.with_name("empty").mkdir()
+        first.path.parent.rename(tmp_path / "before")
+        first.path.parent.with_name("empty").rename(first.path.parent)
+        wait_for(first.path, there=True)
+        first.finish()
+    assert (first.process.returncode, first.changed.exists()) == (0, True)
+
+
+def test_disruptions_are_renewed_on_the_lock_host_until_they_end(tmp_path: Path) -> None:
+    def disrupt(service: str, **options: str) -> dict[str, object]:
+        return {"holdfast.persistence._disruption": {"services": [service], "host": "node2", **options}}
+
+    tasks = [disrupt("etcd.service"), disrupt("etcd.service", state="ended"), disrupt("valkey-server@7001.service")]
+    before = time.time()
+    with hold_lock(tmp_path, *tasks, {**disrupt("primary"), "check_mode": True}, seconds=3):
+        ended, current = (tmp_path / f"run/disruptions/node2,{unit}.service" for unit in ("etcd", "valkey-server@7001"))
+        wait_for(current, there=True)
+        for _renewal in range(3):
+            current.unlink()
+            wait_for(current, there=True)
+        assert before - 3 <= int(ended.read_text()) <= time.time()
+        ended.unlink()
+        current.unlink()
+        wait_for(current, there=True)
+        assert list(current.parent.iterdir()) == [current]
+
+
+@pytest.mark.parametrize(
+    ("pattern", "host", "expected"),
+    [
+        ("*", "node1", ["host", "etcd.service", "valkey-server@7001.service"]),
+        ("*", "backup1", ["host", "repository"]),
+        ("valkey-*", "node1", ["valkey-server@7001.service"]),
+        ("primary", "node1", ["primary"]),
+    ],
+)
+def test_a_pattern_selects_among_the_services_of_one_host(pattern: str, host: str, expected: list[str]) -> None:
+    hosts = {"node1": {"cluster_plan": {"units": ["etcd.service", "valkey-server@7001.service"]}}, "backup1": {}}
+    assert select_services(pattern, host, {"groups": {"backup": ["backup1"]}, "hostvars": hosts}) == expected

@@ -1,0 +1,113 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""State that ansible-playbook shares with its workers and with the processes that renew the run lock.
+
+The state is kept in Ansible's temporary directory on the controller, which is private to the run and deleted when the run ends.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import signal
+import sys
+import time
+from pathlib import Path
+from urllib.parse import quote
+
+from ansible import constants
+from ansible.utils.display import Display
+
+from ..module_utils.files.content import replace_file
+
+# Ansible defines its constants at run time.
+STATE = Path(vars(constants)["DEFAULT_LOCAL_TMP"])
+# One file per lock host. Its modification time is the time until which no other run can take over the lock there.
+LEASES = STATE / "holdfast-leases"
+# One file per disrupted service, named HOST,SERVICE. It contains the start time, followed by ENDED once the service is back.
+DISRUPTIONS = STATE / "holdfast-disruptions"
+ENDED = "ended"
+REASON = STATE / "holdfast-stop-reason"
+# How long a task waits for a renewal, in seconds. After a reboot of the only lock host, the connection must first time out.
+RENEWAL_TIMEOUT = 120
+
+
+def extend_lease(host: str, until: float) -> bool:
+    """Record that the lock on a host is safe until a Unix time. Return whether the host is new."""
+    LEASES.mkdir(exist_ok=True)
+    path = LEASES / quote(host, safe="")
+    is_new = not path.exists()
+    if is_new:
+        path.touch()
+    os.utime(path, (until, until))
+    return is_new
+
+
+def has_lease(other_than: str = "") -> bool:
+    """Return whether the lock is safe on at least one host. That is enough, because another run needs every host that it can reach."""
+    now = time.time()
+    return any(path.stat().st_mtime > now for path in LEASES.glob("*") if path.name != quote(other_than, safe=""))
+
+
+def stop_run(main: int, reason: str) -> None:
+    """End the ansible-playbook process `main` with an error. The first reason is reported."""
+    if not REASON.exists():
+        replace_file(str(REASON), reason, mode=0o600)
+    os.kill(main, signal.SIGUSR2)
+
+
+def install_hooks() -> None:
+    """Enable stop_run for this process, and require a lease for each task that it starts.
+
+    A failed task would not stop the run, because `rescue` and `always` sections and the other hosts would continue.
+    """
+    main = os.getpid()
+
+    def exit_with_reason(*_details: object) -> None:
+        signal.signal(signal.SIGUSR2, signal.SIG_IGN)
+        Display().error(
+            f"This run was stopped because it lost the run lock. {REASON.read_text(encoding='utf-8')} The operation may be"
+            " incomplete. Wait for any other run to finish, check the cluster with status.yml, then rerun the playbook."
+        )
+        sys.exit(2)
+
+    def require_lease() -> None:
+        # Ansible forks a worker for each task and host. The lease may have expired, for example while a laptop was suspended.
+        if os.getppid() != main or not LEASES.exists() or (has_lease() and not REASON.exists()):
+            return
+        # Python ignores exceptions in this hook and would run the task. These occur only if the main process is gone.
+        with contextlib.suppress(OSError):
+            for inherited in (signal.SIGINT, signal.SIGTERM):
+                signal.signal(inherited, signal.SIG_DFL)
+            deadline = time.monotonic() + RENEWAL_TIMEOUT
+            while os.getppid() == main and not REASON.exists() and time.monotonic() < deadline:
+                if has_lease():
+                    return
+                time.sleep(0.1)
+            stop_run(main, f"The lock has expired, and no host could be reached to renew it for {RENEWAL_TIMEOUT} s.")
+        os._exit(1)
+
+    signal.signal(signal.SIGUSR2, exit_with_reason)
+    os.register_at_fork(after_in_child=require_lease)
+
+
+def start_disruption(host: str, service: str, start: float) -> bool:
+    """Record that the run has been disrupting a service since a Unix time. Return False if it was doing so already."""
+    path = DISRUPTIONS / quote(f"{host},{service}", safe=",@")
+    if path.exists() and ENDED not in path.read_text():
+        return False
+    DISRUPTIONS.mkdir(exist_ok=True)
+    replace_file(str(path), f"{start:.3f}", mode=0o600)
+    return True
+
+
+def end_disruption(host: str, service: str) -> None:
+    """Record that the run is no longer disrupting a service."""
+    path = DISRUPTIONS / quote(f"{host},{service}", safe=",@")
+    if path.exists() and ENDED not in (start := path.read_text()):
+        replace_file(str(path), f"{start} {ENDED}", mode=0o600)
+
+
+def read_disruptions() -> set[tuple[str, float, bool]]:
+    """Return the run's disruptions as (file name, start time, whether it has ended)."""
+    texts = {path.name: path.read_text() for path in DISRUPTIONS.glob("[!.]*")}
+    return {(name, float(text.split()[0]), ENDED in text) for name, text in texts.items()}
