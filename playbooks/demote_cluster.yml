@@ -39,6 +39,11 @@
         quiet: true
       run_once: true
 
+    - name: Suppress the alerts for the demotion
+      holdfast.persistence._disruption:
+        services: [primary, patroni.service]
+      when: not __asked_patroni.result.standby
+
     - name: Check the remote site, wait for replication, and demote the cluster
       holdfast.persistence._patroni_standby:
         state: standby

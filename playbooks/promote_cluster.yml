@@ -37,6 +37,11 @@
         quiet: true
       run_once: true
 
+    - name: Suppress the alerts for the promotion
+      holdfast.persistence._disruption:
+        services: [primary]
+      when: __asked_patroni.result.standby
+
     - name: Check the remote site, wait for replication, and promote the cluster
       holdfast.persistence._patroni_standby:
         state: primary

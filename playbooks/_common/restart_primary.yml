@@ -23,6 +23,11 @@
           register: __restart_pause
           when: "'pause' in __restart.steps"
 
+        - name: Suppress the alerts for the primary
+          holdfast.persistence._disruption:
+            services: [primary, patroni.service]
+          when: "'restart' in __restart.steps"
+
         - name: Restart PostgreSQL
           holdfast.persistence.patroni_member:
             state: restarted
@@ -35,6 +40,12 @@
             socket: "{{ cluster_plan.pgbouncer.socket }}"
             state: resumed
           when: "'resume' in __restart.steps"
+
+    - name: Stop suppressing the alerts for the primary
+      holdfast.persistence._disruption:
+        services: [primary, patroni.service]
+        state: ended
+      when: __restart_done is changed
 
     - name: Report a failed restart
       ansible.builtin.fail:

@@ -9,6 +9,11 @@
   any_errors_fatal: true
   tags: [balancer]
   tasks:
+    - name: Suppress the alerts for the removed services
+      holdfast.persistence._disruption:
+        services: [haproxy.service, keepalived.service, "pgbouncer*"]
+      when: not __options.remove_node_dead
+
     - name: Remove HAProxy and the virtual IP
       ansible.builtin.include_role:
         name: holdfast.persistence.haproxy

@@ -8,6 +8,13 @@
   any_errors_fatal: true
   tags: [etcd]
   tasks:
+    - name: Suppress the alerts for the removed services
+      holdfast.persistence._disruption:
+        services: [etcd.service]
+        host: "{{ remove_node_host }}"
+      run_once: true
+      when: not __options.remove_node_dead and remove_node_host in groups['etcd']
+
     - name: Remove the member
       ansible.builtin.include_role:
         name: holdfast.persistence.etcd

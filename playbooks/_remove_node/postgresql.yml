@@ -16,6 +16,11 @@
   any_errors_fatal: true
   tags: [patroni]
   tasks:
+    - name: Suppress the alerts for the removed services
+      holdfast.persistence._disruption:
+        services: ["patroni*", etcd-leader-away.path]
+      when: not __options.remove_node_dead
+
     - name: Stop PostgreSQL and delete the configuration and data
       ansible.builtin.include_role:
         name: holdfast.persistence.patroni

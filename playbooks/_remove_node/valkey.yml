@@ -10,6 +10,13 @@
   module_defaults:
     group/holdfast.persistence.valkey: "{{ lookup('holdfast.persistence._reveal', cluster_plan.valkey.connection) }}"
   tasks:
+    - name: Suppress the alerts for the removed services
+      holdfast.persistence._disruption:
+        services: ["valkey-*"]
+        host: "{{ remove_node_host }}"
+      run_once: true
+      when: not __options.remove_node_dead and remove_node_host in groups['valkey']
+
     - name: Remove the failed nodes from the cluster
       holdfast.persistence.valkey_forget:
         nodes: "{{ cluster_plan.valkey.surviving_nodes }}"

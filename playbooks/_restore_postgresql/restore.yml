@@ -95,6 +95,11 @@
         step: validate
       when: "'validate' in __restore_steps"
 
+    - name: Suppress the alerts for PostgreSQL until the restore has finished
+      holdfast.persistence._disruption:
+        services: [primary, patroni.service]
+      when: __restore_steps | intersect(['stop_replica', 'stop_primary', 'restore', 'roll_back', 'start_primary', 'start_replica']) | length > 0
+
     - name: Record the plan and stop Patroni on the replicas
       holdfast.persistence._pgbackrest_restore:
         step: "{{ __restore_steps | select('in', ['begin', 'stop_replica']) }}"

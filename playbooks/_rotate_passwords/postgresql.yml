@@ -99,6 +99,11 @@
         __pgbouncer_start: false
       when: "'balancer' in group_names and not __options.rotate_passwords_finish"
 
+    - name: Suppress the alerts of the route probes until monitoring has the new password
+      holdfast.persistence._disruption:
+        services: [passwords]
+      when: "'balancer' in group_names and not __options.rotate_passwords_finish"
+
     - name: Change the PostgreSQL passwords and immediately reload PgBouncer
       ansible.builtin.include_role:
         name: holdfast.persistence.patroni

@@ -85,6 +85,11 @@
           register: __switchover_armed
           when: "'arm' in __switchover.steps"
 
+        - name: Suppress the alerts for the primary
+          holdfast.persistence._disruption:
+            services: [primary, patroni.service]
+          when: "'switch' in __switchover.steps"
+
         - name: Pause all pools and switch over
           holdfast.persistence.patroni_switchover:
             maximum_lag: "{{ __options.switchover_maximum_lag }}"
@@ -129,6 +134,12 @@
       retries: 6
       delay: 0
       when: "'verify' in __switchover.steps"
+
+    - name: Stop suppressing the alerts for the primary
+      holdfast.persistence._disruption:
+        services: [primary, patroni.service]
+        state: ended
+      when: __switchover_done is changed
 
     - name: Warn about a possible gap in the WAL archive
       ansible.builtin.debug:

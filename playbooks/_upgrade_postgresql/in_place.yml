@@ -45,6 +45,11 @@
             plan: "{{ __upgrade.plan if __upgrade.is_primary else {} }}"
           when: "'postgresql' in group_names"
 
+        - name: Suppress the alerts for PostgreSQL until the upgrade has finished
+          holdfast.persistence._disruption:
+            services: [primary, patroni.service]
+          when: "'postgresql' in group_names"
+
         - name: Enable Patroni maintenance mode
           holdfast.persistence.patroni_member:
             state: paused

@@ -27,6 +27,11 @@
       when: "'switch' in __upgrade.steps"
       any_errors_fatal: true
       block:
+        - name: Suppress the alerts for PostgreSQL until the upgrade has finished
+          holdfast.persistence._disruption:
+            services: [primary, patroni.service]
+          when: "'postgresql' in group_names"
+
         - name: Enable Patroni maintenance mode
           holdfast.persistence.patroni_member:
             state: paused

@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 import json
+import time
 from pathlib import Path
 
 from ansible.errors import AnsibleActionFail
@@ -16,6 +17,7 @@ from ..module_utils.files.reconcile import END_OF_CONTENT
 from ..module_utils.programs.layout import VERSION, command_text, path_of
 from ..module_utils.refusal import Refusal
 from ..modules._service import DOCUMENTATION
+from ..plugin_utils import run_state
 from ..plugin_utils.arguments import documented
 from ..plugin_utils.model.reveal import Secrets
 from ..plugin_utils.programs import collection
@@ -43,9 +45,18 @@ class ActionModule(RemoteAction):
         except Refusal as error:
             raise AnsibleActionFail(str(error)) from None
         arguments["files"] = [self._with_content(file) for file in arguments["files"]]
-        return self._execute_module(
+        host, start = self._task.delegate_to or task_vars["inventory_hostname"], time.time()
+        result = self._execute_module(
             module_name="holdfast.persistence._service_apply", module_args=arguments, task_vars=task_vars
         )
+        for name, unit in result.get("units", {}).items():
+            if (
+                "restart" in unit["actions"]
+                and not self._task.check_mode
+                and run_state.start_disruption(host, name, start)
+            ):
+                run_state.end_disruption(host, name)
+        return result
 
     def _with_content(self, entry):
         file = {key: value for key, value in entry.items() if key not in ("template", "vars", "src", "lines")}

@@ -21,7 +21,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.monitoring.ru
 from ansible_collections.holdfast.persistence.plugins.module_utils.status.trends import SERIES
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.dashboards import console
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.dashboards.content import DASHBOARDS
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.monitoring.alerts import planned
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.monitoring.alerts import DISRUPTION
 from faults.alerts import CALM
 from faults.watch import Prometheus
 from harness import newer_packages, workload
@@ -235,18 +235,32 @@ def rotate_secrets(lab: Lab) -> None:
 
 
 def test_planned_maintenance_raises_no_alert(lab: Lab, prometheus: Prometheus) -> None:
-    """Playbooks suppress most alerts, so the maintenance is followed by enough time for a suppressed alert to fire."""
+    """Playbooks suppress the alerts for what they disrupt, so the maintenance is followed by enough time for a suppressed alert to fire."""
     assert eventually(prometheus.firing, lambda alerts: not alerts, CALM) == []
     started = time.monotonic()
     with Ledger.pooled(lab, pause=0.1) as ledger:
-        # Switchovers come first, because they suppress fewer alerts than the other playbooks.
         switch_over(lab)
         rotate_secrets(lab)
         update_packages(lab)
     # Alerts about restarts and failovers look back in time, and must not see this switchover when the suppression ends.
     # It is rejected until the ledger's clients have left the PgBouncer process that the update replaced.
     lab.play("switchover")
-    assert eventually(lambda: prometheus.series(planned()), lambda series: not series, CALM) == []
+    recent = f"count_over_time({DISRUPTION}[5m])"
+    assert eventually(lambda: prometheus.series(recent), lambda series: not series, CALM) == []
     time.sleep(PENDING_SECONDS)  # No condition shows that an alert will not fire.
     assert prometheus.begun(started) == []
     assert (ledger.errors, ledger.lost()) == ([], [])
+
+
+def test_run_without_changes_does_not_clear_alerts(lab: Lab, prometheus: Prometheus) -> None:
+    replica = next(name for name in lab.hosts if name != lab.leader())
+    expected = {"PostgreSQLMemberDown", "PostgreSQLReplicaBroken", "ServiceDown"}
+
+    def list_firing() -> set[str]:
+        return expected & {alert["alertname"] for alert in prometheus.firing()}
+
+    lab.hosts[replica].check_output("systemctl stop patroni")
+    assert eventually(list_firing, expected.__eq__, CALM) == expected
+    assert lab.play("site", "--tags", "valkey").changes == {}
+    assert eventually(lambda: prometheus.series("holdfast_operation_running"), bool)
+    assert eventually(list_firing, expected.__ne__, 45) == expected

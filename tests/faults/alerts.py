@@ -13,7 +13,7 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import asdict
 
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.monitoring.alerts import ROUTINE, planned
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.monitoring.alerts import SCOPES
 
 from faults import signs
 from faults.catalogue import Fault
@@ -71,8 +71,7 @@ class Watched:
         while True:
             active = self._prometheus.series(f"ALERTS{{{FOR_PEOPLE}}}")
             calm = not any(one["severity"] == "critical" and one["alertstate"] == "firing" for one in active)
-            quiet = [work for work in (planned(), planned(ROUTINE)) if self._prometheus.series(work)]
-            ready = [fault for fault in left if calm and self._is_news(SIGNS[fault.name], active, quiet)]
+            ready = [fault for fault in left if calm and self._is_news(SIGNS[fault.name], active)]
             if ready and ready[0].crowding and self._lab.sickness():
                 ready = [fault for fault in ready if not fault.crowding]
             if ready:
@@ -81,10 +80,11 @@ class Watched:
                 raise LabError(f"no fault can begin after {CALM} s: {active or self._lab.sickness()}")
             time.sleep(3)
 
-    def _is_news(self, sign: signs.Sign, active: list[Labels], quiet: list[str]) -> bool:
+    def _is_news(self, sign: signs.Sign, active: list[Labels]) -> bool:
         if not sign.alert:
             return True
-        return not sign.is_in(active) and not any(work in self._rules[sign.alert]["query"] for work in quiet)
+        scopes = SCOPES.get(sign.alert, ())
+        return not sign.is_in(active) and not any(self._prometheus.series(scope.start) for scope in scopes)
 
     def attempt(self, fault: Fault) -> Seen:
         """Inject the fault, wait for its alert, revert the fault, and wait for recovery. Raises LabError."""
@@ -123,7 +123,7 @@ def run(lab: Lab, faults: Sequence[Fault]) -> int:
     prometheus, problems = Prometheus(lab), 0
     with webhook(lab.clients) as (url, received):
         finish("site", "--tags", "monitoring", "--extra-vars", json.dumps({"monitoring_webhooks": [url]}))
-        # A short run can end before it is scraped, and would then suppress the alert of a fault that has already begun.
+        # A short run can end before it is scraped, and its restarts would then suppress the alert of a fault that has already begun.
         scraped = "max_over_time(holdfast_operation_running[30s])"
         await_true(lambda: "" if prometheus.series(scraped) else "Prometheus has not recorded site.yml", 90, pause=1)
         watched = Watched(lab, prometheus, received)

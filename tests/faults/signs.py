@@ -17,7 +17,7 @@ class Sign:
     alert: the alert that must fire, if any.
     unit: the required prefix of the alert's unit name.
     critical: other critical alerts that may legitimately fire.
-    played: whether the fault or its repair runs a playbook, which suppresses most alerts for five minutes.
+    played: whether the fault or its repair runs a playbook, which can suppress alerts.
     why: the reason that no alert is expected, if `alert` is empty.
     """
 

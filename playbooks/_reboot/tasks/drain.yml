@@ -39,6 +39,10 @@
     group/holdfast.persistence.etcd: "{{ lookup('holdfast.persistence._reveal', cluster_plan.etcd.connection) }}"
   when: "'move_etcd' in __reboot.steps"
 
+- name: Suppress the alerts for this host
+  holdfast.persistence._disruption:
+    services: ["*"]
+
 - name: Pause the pools to drain active transactions
   holdfast.persistence.pgbouncer_pool:
     socket: "{{ cluster_plan.pgbouncer.socket }}"

@@ -21,6 +21,12 @@
 
     - name: Wait until the cluster is healthy
       ansible.builtin.include_tasks: ../../_common/tasks/wait_until_healthy.yml
+
+    - name: Stop suppressing the alerts for this host
+      holdfast.persistence._disruption:
+        services: ["*"]
+        state: ended
+      when: inventory_hostname == __rebooting
   rescue:
     - name: Fail with recovery instructions
       ansible.builtin.fail:

@@ -21,6 +21,11 @@
         state: resumed
       when: "'resume_patroni' in __upgrade.steps"
 
+    - name: Suppress the alerts for PostgreSQL until the rollback has finished
+      holdfast.persistence._disruption:
+        services: [primary, patroni.service]
+      when: "'restart_old' in __upgrade.steps"
+
     - name: Stop all members
       holdfast.persistence._service:
         units:

@@ -32,6 +32,10 @@
         tasks_from: leave.yml
       when: "'valkey' in group_names and not __release.begun"
 
+    - name: Suppress the alerts for this host
+      holdfast.persistence._disruption:
+        services: ["*"]
+
     # Active transactions finish, and clients are queued until another balancer takes over the virtual IP.
     - name: Pause the pools
       holdfast.persistence.pgbouncer_pool:
@@ -98,6 +102,11 @@
 
     - name: Wait until the host is healthy
       ansible.builtin.include_tasks: ../../_common/tasks/wait_until_healthy.yml
+
+    - name: Stop suppressing the alerts for this host
+      holdfast.persistence._disruption:
+        services: ["*"]
+        state: ended
 
     - name: Remove the upgrade marker
       ansible.builtin.file:

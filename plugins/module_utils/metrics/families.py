@@ -21,6 +21,9 @@ HOST = {
         ("engine", "rule", "severity", "where"),
     ),
     "holdfast_operation_running": Family("Whether a playbook is modifying the cluster.", ("playbook",)),
+    "holdfast_disruption_start_timestamp_seconds": Family(
+        "When a playbook began to disrupt a service on the target host.", ("target", "service")
+    ),
     "holdfast_work_seconds": Family("Elapsed time of a long-running operation on this host.", ("operation",)),
     "holdfast_work_done_ratio": Family("Progress of the operation from 0 to 1, if the total is known.", ("operation",)),
     "holdfast_work_left_seconds": Family(

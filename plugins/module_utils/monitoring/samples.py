@@ -6,6 +6,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
+from urllib.parse import unquote
 
 from ..metrics.exposition import Sample
 from ..postgresql.state import Server, parse_standby_names
@@ -36,6 +37,15 @@ def operation(note: Mapping[str, str]) -> Iterator[Sample]:
     if note:
         found = re.search(r"\((\S+)", note["who"])
         yield Sample("holdfast_operation_running", 1, {"playbook": found[1].rstrip(",") if found else "unknown"})
+
+
+def disruptions(starts: Mapping[str, float], pieces: Sequence[Work], now: float) -> Iterator[Sample]:
+    """Yield a sample for each disrupted service. `starts` maps the URL-encoded name `HOST,SERVICE` to a Unix timestamp, like `now`."""
+    # A playbook does not know in advance whether slots will move.
+    moving = [(",slots", now - piece.seconds) for piece in pieces if piece.operation == "Moving slots"]
+    for name, start in [*starts.items(), *moving[:1]]:
+        target, _comma, service = unquote(name).rpartition(",")
+        yield Sample("holdfast_disruption_start_timestamp_seconds", start, {"target": target, "service": service})
 
 
 def work(pieces: Sequence[Work]) -> Iterator[Sample]:

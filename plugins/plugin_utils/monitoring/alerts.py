@@ -16,8 +16,7 @@ MINUTE = 60
 HOUR = 3600
 # Metrics from two hosts can differ in age by up to one collection cycle plus one scrape.
 TURN = 10
-# Pipelines run these playbooks frequently, by path or FQCN. They never take a host down, so they must not mask a host failure.
-ROUTINE = "(.*[.])?(site|switchover)([.]yml)?"
+DISRUPTION = "holdfast_disruption_start_timestamp_seconds"
 
 
 @dataclass(frozen=True)
@@ -38,8 +37,7 @@ class Timing:
 class Alert:
     """An alerting rule.
 
-    `seconds` is the `for` duration, and `page` names a runbook in docs/runbooks. `quiet` suppresses the alert during planned
-    maintenance, except for playbooks that match the `despite` pattern.
+    `seconds` is the `for` duration, and `page` names a runbook in docs/runbooks.
     """
 
     name: str
@@ -48,8 +46,88 @@ class Alert:
     severity: str
     summary: str
     page: str
-    quiet: bool = True
-    despite: str = ""
+
+
+@dataclass(frozen=True)
+class Scope:
+    """The disruptions that explain an alert, and the instances of the alert that they explain.
+
+    services: a regular expression for the services recorded by the `_disruption` action.
+    host, service: the alert's labels that must name the disrupted host and service. Without them, the scope is the cluster.
+    The service label is compared with the first group in `services`. rule: the only check.yml rule that is explained, if any.
+    lookback: how long the disruption still affects an alert that evaluates past samples.
+    """
+
+    services: str
+    host: str = ""
+    service: str = ""
+    rule: str = ""
+    lookback: str = ""
+
+    @property
+    def labels(self) -> str:
+        """The labels on which an alert and a disruption are matched."""
+        return ", ".join(filter(None, ["cluster", self.host, self.service, self.rule and "rule"]))
+
+    @property
+    def start(self) -> str:
+        """An expression for the Unix time at which the oldest matching disruption began."""
+        series = f'{DISRUPTION}{{service=~"{self.services}"}}'
+        if self.lookback:
+            series = f"min_over_time({series}[{self.lookback}])"
+        for label, value, source, pattern in (
+            (self.host, "$1", "target", "(.*)"),
+            (self.service, "$1", "service", self.services),
+            (self.rule and "rule", self.rule, "service", ".*"),
+        ):
+            if label:
+                series = f'label_replace({series}, "{label}", "{value}", "{source}", "{pattern}")'
+        return f"min by ({self.labels}) ({series})"
+
+
+_HOST = Scope("host", host="host")
+_MEMBER = Scope("patroni.service", host="host")
+_REPLICA = Scope("patroni.service", host="where")
+_BALANCER = Scope("haproxy.service|pgbouncer.service", host="host")
+_PRIMARY = Scope("primary")
+# The route probes cannot log in until the end of a password rotation.
+_PASSWORDS = Scope("passwords", host="host")
+_REPOSITORY = Scope("repository")
+# These findings name a peer of the disrupted instance, or no instance at all. ValkeyServerDown still reports every other instance.
+_VALKEY = Scope("valkey-.*")
+# The alerts that planned work can cause. All others are never suppressed.
+SCOPES: dict[str, tuple[Scope, ...]] = {
+    "PostgreSQLMemberDown": (_MEMBER,),
+    "PostgreSQLReplicaBroken": (_REPLICA,),
+    "PostgreSQLReplicaLags": (_REPLICA,),
+    "PatroniLosesEtcd": (_MEMBER,),
+    "PostgreSQLFailedOver": (Scope("primary", lookback="5m"),),
+    # After a switchover, Patroni also restarts replicas to rewind them or to copy logical slots.
+    "PostgreSQLRestarted": (Scope("patroni.service", host="host", lookback="5m"), Scope("primary", lookback="5m")),
+    "PostgreSQLSlotUnused": (Scope("patroni.service"),),
+    "PostgreSQLArchivingFails": (_PRIMARY, _REPOSITORY),
+    "PostgreSQLArchivingSlow": (_REPOSITORY,),
+    "RouteDown": (_BALANCER, _PRIMARY, _PASSWORDS),
+    "RouteLeadsAstray": (_BALANCER, _PRIMARY, _PASSWORDS),
+    "PoolWaits": (_BALANCER, _PRIMARY),
+    "EtcdMemberDown": (Scope("etcd.service", host="host"),),
+    # etcd-leader-away moves the etcd leader after a switchover.
+    "EtcdElections": (Scope("etcd.service|primary", lookback="15m"),),
+    "ValkeySlotsWrong": (_VALKEY, Scope("slots")),
+    "ValkeyPrimaryUnavailable": (Scope("haproxy.service", rule="primary_route"),),
+    "ValkeySentinelUnhealthy": (_VALKEY,),
+    "ValkeyServerDown": (Scope("valkey-server@([0-9]+).service", host="host", service="port"),),
+    "ValkeyReplicaMissing": (_VALKEY,),
+    "BackupBad": (_PRIMARY,),
+    "BackupRepositoryDown": (_REPOSITORY,),
+    "HostDown": (_HOST,),
+    "FirewallNotLoaded": (_HOST,),
+    "ServiceDown": (Scope("(.+)", host="host", service="unit"),),
+    "ServiceRestarted": (Scope("(.+)", host="host", service="name", lookback="5m"),),
+    "MetricsStale": (_HOST,),
+    "MetricsIncomplete": (_HOST, _MEMBER),
+    "ScrapeFails": (_HOST,),
+}
 
 
 def timing_of(timings: Mapping[str, Mapping[str, int]], interval: int) -> Timing:
@@ -60,9 +138,9 @@ def timing_of(timings: Mapping[str, Mapping[str, int]], interval: int) -> Timing
     return Timing(skew, failover, patroni["loop_wait"], timings["etcd"]["election_timeout"] / 1000)
 
 
-def found(rules: str, severity: str) -> str:
-    """Return an expression that matches check.yml findings, grouped by location."""
-    return f'max by (cluster, rule, where) (holdfast_finding_info{{rule=~"{rules}",severity="{severity}"}}) > 0'
+def found(rules: str, severity: str, labels: str = "rule, where") -> str:
+    """Return an expression that matches check.yml findings, by default grouped by location."""
+    return f'max by (cluster, {labels}) (holdfast_finding_info{{rule=~"{rules}",severity="{severity}"}}) > 0'
 
 
 FOUND = "{{ $labels.where }}: check.yml rule {{ $labels.rule }} is failing"
@@ -90,7 +168,6 @@ def _postgresql(timing: Timing) -> list[Alert]:
             "critical",
             "PostgreSQL has no primary",
             "no-primary",
-            quiet=False,
         ),
         Alert(
             "PostgreSQLTwoPrimaries",
@@ -99,7 +176,6 @@ def _postgresql(timing: Timing) -> list[Alert]:
             "critical",
             "{{ $value }} PostgreSQL servers are accepting writes",
             "two-primaries",
-            quiet=False,
         ),
         Alert(
             "PostgreSQLCommitsHang",
@@ -108,7 +184,6 @@ def _postgresql(timing: Timing) -> list[Alert]:
             "critical",
             "Commits on {{ $labels.host }} are blocked waiting for a synchronous standby",
             "commits-hang",
-            quiet=False,
         ),
         Alert(
             "PostgreSQLMemberDown",
@@ -142,7 +217,6 @@ def _postgresql(timing: Timing) -> list[Alert]:
             "warning",
             "Patroni on {{ $labels.host }} cannot reach etcd",
             "etcd-quorum",
-            despite=ROUTINE,
         ),
         Alert(
             "PatroniPaused",
@@ -217,9 +291,7 @@ def _postgresql(timing: Timing) -> list[Alert]:
             FOUND,
             "old-transactions",
         ),
-        Alert(
-            "PostgreSQLDataCorrupt", found("data_checksums", "critical"), 0, "critical", FOUND, "data-gone", quiet=False
-        ),
+        Alert("PostgreSQLDataCorrupt", found("data_checksums", "critical"), 0, "critical", FOUND, "data-gone"),
     ]
 
 
@@ -235,7 +307,7 @@ def _routing(timing: Timing) -> list[Alert]:
         ),
         Alert(
             "RouteLeadsAstray",
-            found("routes_to_leader|routes_answered", "critical"),
+            found("routes_to_leader|routes_answered", "critical", "host, rule, where"),
             timing.failover + 30,
             "critical",
             FOUND,
@@ -264,7 +336,6 @@ def _routing(timing: Timing) -> list[Alert]:
             "critical",
             "PgBouncer database {{ $labels.database }} is paused on {{ $labels.host }}",
             "clients-cannot-connect",
-            quiet=False,
         ),
     ]
 
@@ -281,7 +352,6 @@ def _etcd(timing: Timing) -> list[Alert]:
             "critical",
             "etcd has lost quorum, so PostgreSQL cannot fail over",
             "etcd-quorum",
-            quiet=False,
         ),
         Alert(
             "EtcdMemberDown",
@@ -290,7 +360,6 @@ def _etcd(timing: Timing) -> list[Alert]:
             "warning",
             "The etcd member on {{ $labels.host }} is down or has no leader",
             "etcd-member",
-            despite=ROUTINE,
         ),
         Alert(
             "EtcdElections",
@@ -317,7 +386,7 @@ def _etcd(timing: Timing) -> list[Alert]:
             "etcd on {{ $labels.host }} has used {{ $value | humanizePercentage }} of its quota",
             "etcd-full",
         ),
-        Alert("EtcdAlarm", found("etcd_alarm", "critical"), 0, "critical", FOUND, "etcd-full", quiet=False),
+        Alert("EtcdAlarm", found("etcd_alarm", "critical"), 0, "critical", FOUND, "etcd-full"),
     ]
 
 
@@ -330,7 +399,6 @@ def _valkey(timing: Timing) -> list[Alert]:
             "critical",
             "The Valkey cluster is down (CLUSTERDOWN)",
             "valkey-slots",
-            quiet=False,
         ),
         Alert(
             "ValkeySlotsWrong",
@@ -382,7 +450,6 @@ def _valkey(timing: Timing) -> list[Alert]:
             "critical",
             FOUND,
             "valkey-writes",
-            quiet=False,
         ),
         Alert(
             "ValkeyFunctionsMissing",
@@ -491,9 +558,15 @@ def _hosts(timing: Timing) -> list[Alert]:
             "critical",
             "{{ $labels.host }} is unreachable",
             "host-lost",
-            despite=ROUTINE,
         ),
-        Alert("FirewallNotLoaded", found("firewall_loaded", "critical"), 2 * MINUTE, "critical", FOUND, "drift"),
+        Alert(
+            "FirewallNotLoaded",
+            found("firewall_loaded", "critical", "host, rule, where"),
+            2 * MINUTE,
+            "critical",
+            FOUND,
+            "drift",
+        ),
         Alert(
             "ServiceDown",
             "holdfast_unit_active == 0",
@@ -510,7 +583,6 @@ def _hosts(timing: Timing) -> list[Alert]:
             "warning",
             "{{ $labels.name }} on {{ $labels.host }} exited unexpectedly and was restarted by systemd",
             "service-down",
-            despite=ROUTINE,
         ),
         Alert(
             "GuardTookHostOut",
@@ -519,7 +591,6 @@ def _hosts(timing: Timing) -> list[Alert]:
             "warning",
             "The guard stopped Patroni on {{ $labels.host }} because PostgreSQL or a disk is unhealthy",
             "service-down",
-            quiet=False,
         ),
         Alert(
             "HostVotedSilent",
@@ -528,7 +599,6 @@ def _hosts(timing: Timing) -> list[Alert]:
             "warning",
             "{{ $value }} members report that the primary host is unresponsive",
             "host-lost",
-            quiet=False,
         ),
         Alert(
             "DiskFills",
@@ -545,7 +615,6 @@ def _hosts(timing: Timing) -> list[Alert]:
             "critical",
             "{{ $labels.device }} on {{ $labels.host }} has only {{ $value | humanizePercentage }} free space",
             "disk-full",
-            quiet=False,
         ),
         Alert(
             "HostMemoryShort",
@@ -572,7 +641,6 @@ def _hosts(timing: Timing) -> list[Alert]:
             "warning",
             "Clock skew between {{ $labels.host }} and Prometheus is {{ $value | humanizeDuration }}",
             "host-short",
-            quiet=False,
         ),
         Alert(
             "CertificateEnds",
@@ -628,16 +696,14 @@ def _monitoring(timing: Timing) -> list[Alert]:
             "critical",
             "Prometheus or Alertmanager on {{ $labels.host }} has notification, rule evaluation or reload errors",
             "monitoring",
-            quiet=False,
         ),
         Alert(
             "OperationHangs",
             "max by (cluster, playbook) (holdfast_operation_running) == 1",
             2 * HOUR,
             "warning",
-            "{{ $labels.playbook }} has been running for two hours and is suppressing alerts",
+            "{{ $labels.playbook }} has been running for two hours",
             "run-interrupted",
-            quiet=False,
         ),
         Alert(
             "Watchdog",
@@ -646,7 +712,6 @@ def _monitoring(timing: Timing) -> list[Alert]:
             "none",
             "This alert always fires to verify that alerting works",
             "monitoring",
-            quiet=False,
         ),
     ]
 
@@ -656,22 +721,25 @@ def rule_file(timing: Timing, runbooks: str) -> dict[str, Any]:
     return {"groups": [{"name": "holdfast", "rules": [_rule(alert, runbooks) for alert in alerts(timing)]}]}
 
 
-def planned(despite: str = "") -> str:
-    """Return an expression that matches during a playbook run and for a grace period while replicas catch up.
+def suppress(alert: Alert) -> str:
+    """Return an alert's expression without the instances that a planned disruption explains.
 
-    Playbooks that match the `despite` pattern are ignored.
+    An instance that was pending or firing before the disruption began is kept. Prometheus stores the time at which an instance became
+    pending in ALERTS_FOR_STATE. Comparing times is necessary because the effect of a disruption can be scraped before its record.
     """
-    but = f'{{playbook!~"{despite}"}}' if despite else ""
-    return f"max by (cluster) (max_over_time(holdfast_operation_running{but}[5m]))"
+    scopes = SCOPES.get(alert.name)
+    if not scopes:
+        return alert.expression
+    state = f'ALERTS_FOR_STATE{{alertname="{alert.name}"}}'
+    unexplained = "".join(f" unless on ({scope.labels}) {scope.start}" for scope in scopes)
+    not_newer = "".join(f" unless ({state} >= on ({scope.labels}) group_left () {scope.start})" for scope in scopes)
+    return f"(({alert.expression}){unexplained}) or (({alert.expression}) and ignoring (alertname, severity) ({state}{not_newer}))"
 
 
 def _rule(alert: Alert, runbooks: str) -> dict[str, Any]:
-    expression = (
-        f"({alert.expression}) unless on (cluster) {planned(alert.despite)}" if alert.quiet else alert.expression
-    )
     return {
         "alert": alert.name,
-        "expr": expression,
+        "expr": suppress(alert),
         "for": f"{alert.seconds}s",
         "labels": {"severity": alert.severity},
         "annotations": {"summary": alert.summary, "runbook_url": f"{runbooks.rstrip('/')}/{alert.page}.md"},

@@ -26,6 +26,11 @@
         upgrades: false
       register: __etcd_upgraded
 
+    - name: update_member | Suppress the alerts for this member
+      holdfast.persistence._disruption:
+        services: [etcd.service]
+      when: __etcd_upgraded.outdated | length > 0
+
     - name: update_member | Restart the server
       ansible.builtin.systemd_service:
         name: etcd.service
@@ -36,6 +41,11 @@
       ansible.builtin.import_tasks: healthy.yml
       vars:
         __etcd_patience: 120
+
+    - name: update_member | Stop suppressing the alerts for this member
+      holdfast.persistence._disruption:
+        services: [etcd.service]
+        state: ended
   rescue:
     - name: update_member | Report the failed update
       ansible.builtin.fail:

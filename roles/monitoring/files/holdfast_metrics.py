@@ -8,6 +8,7 @@ the etcd leader and the first healthy Valkey primary. Node exporter reads the me
 from __future__ import annotations
 
 import contextlib
+import glob
 import json
 import os
 import signal
@@ -67,6 +68,8 @@ GUARD = "/run/patroni-guard/record.json"
 RUN_LOCK = "/run/holdfast/run.lock"
 # A playbook renews its run lock every 10 s. The lock is stale after this many seconds (see the run_lock module).
 NOTE_SECONDS = 60
+# Renewed with the run lock, for as long as each disruption lasts.
+DISRUPTIONS = "/run/holdfast/disruptions"
 PROGRAM_SECONDS = 10
 ASK_SECONDS = 3.0
 # Collection intervals in cycles. Readers that need handshakes or subprocesses run less often.
@@ -96,6 +99,13 @@ def operation() -> dict[str, str]:
             if abs(time.time() - os.stat(path).st_mtime) < NOTE_SECONDS:
                 return read_json(path, {})
     return {}
+
+
+def read_disruptions() -> dict[str, float]:
+    """Return the start time of each disruption that is in progress or ended within the last minute, by file name."""
+    paths = glob.glob(f"{DISRUPTIONS}/*")
+    current = [path for path in paths if abs(time.time() - os.stat(path).st_mtime) < NOTE_SECONDS]
+    return {os.path.basename(path): read_json(path, 0) for path in current}
 
 
 def haproxy(path: str) -> Answers:
@@ -169,6 +179,7 @@ class Readers:
         has = self._settings.get
         yield "units", OFTEN, partial(reading.units, briefly, self._settings["units"])
         yield "operation", OFTEN, operation
+        yield "disruptions", OFTEN, read_disruptions
         yield "work", OFTEN, note.inspect
         yield "disks", OFTEN, lambda: list(disks.closed())
         yield "host", RARELY, self.host
@@ -418,6 +429,7 @@ class Collector:
             yield Sample("holdfast_collect_seconds", seconds, {"part": name})
             yield Sample("holdfast_collect_failed", name in self._errors, {"part": name})
         yield from samples.operation(known("operation", {}))
+        yield from samples.disruptions(known("disruptions", {}), known("work", []), now)
         yield from samples.work(known("work", []))
         yield from samples.host(known("units", []), known("host", {}).get("certificates", []), now)
         yield from known("disks", [])

@@ -21,6 +21,12 @@
     group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
   register: __patroni_cluster
 
+- name: cluster | Stop suppressing the alerts for the new member
+  holdfast.persistence._disruption:
+    services: [patroni.service]
+    state: ended
+  when: __patroni_data.state == 'empty'
+
 - name: cluster | Enable Patroni at boot
   holdfast.persistence._service:
     units: [{name: patroni.service, enabled: true}]

@@ -42,6 +42,11 @@
   # The parameters are cluster-wide, so abort on all members if any member could not start with them.
   any_errors_fatal: true
 
+- name: configure | Suppress the alerts for a new member during the clone
+  holdfast.persistence._disruption:
+    services: [patroni.service]
+  when: __patroni_data.state == 'empty'
+
 - name: configure | Configure Patroni and the helper services
   holdfast.persistence._service:
     files:

@@ -16,10 +16,21 @@
         excluded: "{{ cluster_plan.groups.postgresql | difference(ansible_play_hosts + cluster_plan.hosts_down) }}"
       register: __patroni_slots
 
+    - name: slots | Suppress the alerts for the restarts
+      holdfast.persistence._disruption:
+        services: [patroni.service]
+      when: __patroni_slots.new | length > 0 and ansible_play_hosts | map('extract', hostvars, ['__patroni_slots', 'changed']) is any
+
     - name: slots | Restart the replicas one at a time to copy new replication slots
       holdfast.persistence._patroni_slots:
         step: copy
       throttle: 1
+
+    - name: slots | Stop suppressing the alerts for the restarts
+      holdfast.persistence._disruption:
+        services: [patroni.service]
+        state: ended
+      when: __patroni_slots.new | length > 0
 
     - name: slots | Add new slots to Patroni's configuration
       holdfast.persistence._patroni_slots:

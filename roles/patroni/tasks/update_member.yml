@@ -28,6 +28,11 @@
         lock_timeout: 300
       when: __patroni_step.upgrade | length > 0
 
+    - name: update_member | Suppress the alerts for this member
+      holdfast.persistence._disruption:
+        services: [patroni.service]
+      when: __patroni_step.restart in ['patroni', 'postgresql']
+
     - name: update_member | Restart Patroni and PostgreSQL
       ansible.builtin.systemd_service:
         name: patroni.service
@@ -43,6 +48,11 @@
 
     - name: update_member | Wait until the cluster is healthy again
       ansible.builtin.import_tasks: healthy.yml
+
+    - name: update_member | Stop suppressing the alerts for this member
+      holdfast.persistence._disruption:
+        services: [patroni.service]
+        state: ended
   rescue:
     # Patroni reports only that the restart failed. The cause is logged in the journal.
     - name: update_member | Determine why PostgreSQL did not start

@@ -3,6 +3,11 @@
 - name: Write and apply the configuration
   ansible.builtin.import_tasks: configure.yml
 
+- name: Suppress the alerts for new instances until monitoring has been reconfigured
+  holdfast.persistence._disruption:
+    services: ["valkey-server@*"]
+  when: not __valkey_configured.intact | default(true)
+
 - name: Start the Valkey instances
   ansible.builtin.import_tasks: service.yml
 

@@ -25,6 +25,10 @@
       ansible.builtin.include_tasks: leave.yml
       when: cluster_plan.valkey.mode == 'replication'
 
+    - name: restart_instance | Suppress the alerts for this instance
+      holdfast.persistence._disruption:
+        services: ["valkey-server@{{ __valkey_step.port }}.service"]
+
     - name: restart_instance | Restart the server
       ansible.builtin.systemd_service:
         name: "valkey-server@{{ __valkey_step.port }}.service"
@@ -34,6 +38,11 @@
       ansible.builtin.import_tasks: healthy.yml
       vars:
         __valkey_patience: 300
+
+    - name: restart_instance | Stop suppressing the alerts for this instance
+      holdfast.persistence._disruption:
+        services: ["valkey-server@{{ __valkey_step.port }}.service"]
+        state: ended
 
     # Restore the planned placement. Otherwise, each restart would skew the distribution of primaries across hosts.
     - name: restart_instance | Fail back to the restarted instance

@@ -19,6 +19,8 @@ TIMING = timing_of(TIMINGS["fast"], 15)
 WELL, BAD, AFTER = 30, 150, 60
 DAY = 86400
 NOW = "now"
+# Prometheus writes this marker when a series disappears from a scrape.
+STALE = "stale"
 Series = tuple[str, Any, Any]
 
 
@@ -203,25 +205,103 @@ def test_what_only_our_own_metrics_see_fires_too(promtool: str, tmp_path: Path, 
     evaluate(promtool, tmp_path, test, interval="1m")
 
 
-@pytest.mark.parametrize(
-    ("playbook", "reported"),
-    [("site.yml", True), ("holdfast.persistence.site", True), ("switchover.yml", True), ("update.yml", False)],
-)
-def test_only_work_that_takes_hosts_away_hides_a_lost_one(
-    promtool: str, tmp_path: Path, playbook: str, reported: bool
-) -> None:
-    cause = [*CAUSES["HostDown"], (f'holdfast_operation_running{{playbook="{playbook}"}}', 1, 1)]
+def disrupt(target: str, service: str, minute: int = WELL) -> list[Series]:
+    """A playbook that disrupts a service, as a third host reports it. The record is visible during the bad phase."""
+    start = f'holdfast_disruption_start_timestamp_seconds{{host="three",target="{target}",service="{service}"}}'
+    return [(start, None, minute * 60 - 1), ('holdfast_operation_running{playbook="update.yml"}', None, 1)]
+
+
+def check_firing(promtool: str, directory: Path, cases: list[tuple[str, list[Series], bool]]) -> None:
+    """Check for each (alert, series, expected) whether the alert fires at the end of the bad phase."""
+    inputs = [series_of(f"{name}-{index}", one) for index, (name, cause, _) in enumerate(cases) for one in cause]
+    queries = [firing(name, WELL + BAD - 1, expected) for name, _cause, expected in cases]
+    for index, (query, case) in enumerate(zip(queries, cases, strict=True)):
+        query["expr"] = query["expr"].replace(f'cluster="{case[0]}"', f'cluster="{case[0]}-{index}"')
+    evaluate(
+        promtool, directory, {"interval": "1m", "input_series": inputs, "promql_expr_test": queries}, interval="4m"
+    )
+
+
+def test_a_run_that_disrupts_nothing_suppresses_nothing(promtool: str, tmp_path: Path) -> None:
+    running = ('holdfast_operation_running{playbook="update.yml"}', 1, 1)
+    check_firing(promtool, tmp_path, [(name, [*cause, running], True) for name, cause in CAUSES.items()])
+
+
+# For each alert that planned work can cause: the disrupted host and service that explain its entry in CAUSES.
+EXPLANATIONS = {
+    **dict.fromkeys(("HostDown", "FirewallNotLoaded", "MetricsStale", "ScrapeFails"), ("one", "host")),
+    **dict.fromkeys(
+        ("PostgreSQLMemberDown", "PatroniLosesEtcd", "PostgreSQLRestarted", "MetricsIncomplete"),
+        ("one", "patroni.service"),
+    ),
+    **dict.fromkeys(("PostgreSQLReplicaBroken", "PostgreSQLReplicaLags"), ("somewhere", "patroni.service")),
+    **dict.fromkeys(("RouteDown", "RouteLeadsAstray", "PoolWaits", "ServiceDown"), ("one", "haproxy.service")),
+    **dict.fromkeys(("EtcdMemberDown", "ServiceRestarted"), ("one", "etcd.service")),
+    "ValkeyServerDown": ("one", "valkey-server@7001.service"),
+}
+# The same for alerts about the whole cluster, which a disruption on any host explains.
+CLUSTER_EXPLANATIONS = {
+    **dict.fromkeys(("PostgreSQLFailedOver", "BackupBad"), "primary"),
+    **dict.fromkeys(("PostgreSQLArchivingFails", "PostgreSQLArchivingSlow", "BackupRepositoryDown"), "repository"),
+    **dict.fromkeys(
+        ("ValkeySlotsWrong", "ValkeySentinelUnhealthy", "ValkeyReplicaMissing"), "valkey-server@7002.service"
+    ),
+    "PostgreSQLSlotUnused": "patroni.service",
+    "EtcdElections": "etcd.service",
+}
+EXPLAINED = {**EXPLANATIONS, **{name: ("two", service) for name, service in CLUSTER_EXPLANATIONS.items()}}
+
+
+def test_a_disruption_suppresses_only_its_own_host_and_service(promtool: str, tmp_path: Path) -> None:
+    cases = [(name, disrupt(*cause), False) for name, cause in EXPLAINED.items()]
+    cases += [(name, disrupt(host, "chrony.service"), True) for name, (host, _service) in EXPLAINED.items()]
+    cases += [(name, disrupt("two", service), True) for name, (_host, service) in EXPLANATIONS.items()]
+    cases += [
+        ("ValkeyServerDown", disrupt("one", "valkey-server@7002.service"), True),
+        ("RouteDown", disrupt("one", "passwords"), False),
+        ("ValkeyPrimaryUnavailable", disrupt("one", "haproxy.service"), True),
+    ]
+    cases = [(name, [*CAUSES[name], *series], expected) for name, series, expected in cases]
+    cases.append(("ValkeyPrimaryUnavailable", [*found("primary_route"), *disrupt("one", "haproxy.service")], False))
+    check_firing(promtool, tmp_path, cases)
+
+
+@pytest.mark.parametrize("minutes", [2, 40], ids=["pending", "firing"])
+def test_an_active_alert_is_never_suppressed(promtool: str, tmp_path: Path, minutes: int) -> None:
+    # These rules compare with older samples, so they become pending some minutes into the bad phase.
+    names = [
+        name for name in EXPLAINED if minutes > 2 or name not in ("PatroniLosesEtcd", "MetricsStale", "EtcdElections")
+    ]
+    inputs = [series_of(name, one) for name in names for one in CAUSES[name]]
+    begin = WELL + 1 + minutes
+    for name in names:
+        for series in disrupt(*EXPLAINED[name], begin):
+            inputs.append({**series_of(name, series), "values": steps((None, begin), (series[2], BAD))})
+    queries = [firing(name, begin + 32, True) for name in names]
+    evaluate(promtool, tmp_path, {"interval": "1m", "input_series": inputs, "promql_expr_test": queries}, interval="2m")
+
+
+@pytest.mark.full
+def test_a_reboot_is_suppressed_even_if_scraped_first_and_only_while_it_lasts(promtool: str, tmp_path: Path) -> None:
+    """The host goes down at 20m and stays down. Its record is scraped 45 s later, and disappears at 30m."""
+    start = series_of("HostDown", disrupt("one", "host")[0])["series"]
     test = {
-        "interval": "1m",
-        "input_series": [series_of("HostDown", series) for series in cause],
-        "promql_expr_test": [firing("HostDown", WELL + 3, reported)],
+        "interval": "15s",
+        "input_series": [
+            {"series": 'up{cluster="HostDown",job="node",host="one"}', "values": steps((1, 80), (0, 80))},
+            {"series": start, "values": steps((None, 83), (1195, 37), (STALE, 1))},
+        ],
+        "promql_expr_test": [firing("HostDown", minute, minute > 31) for minute in (*range(20, 31), 32)],
     }
-    evaluate(promtool, tmp_path, test, interval="1m")
+    evaluate(promtool, tmp_path, test, interval="15s")
 
 
 def steps(*values: tuple[Any, int]) -> str:
     """Return values, each for so many scrapes."""
-    return " ".join(f"{value}x{count - 1}" if value is not None else f"_x{count}" for value, count in values)
+    special = {None: "_x{}", STALE: STALE}
+    return " ".join(
+        special[value].format(count) if value in special else f"{value}x{count - 1}" for value, count in values
+    )
 
 
 @pytest.mark.parametrize("delay", [-2, 2], ids=["playbook scraped first", "switchover scraped first"])
@@ -247,14 +327,17 @@ def test_none_speaks_in_a_planned_switchover(promtool: str, tmp_path: Path, dela
         'holdfast_pool_wait_seconds{host="new",database="shop"}': steps((0, before), (6, 1), (0, after - 1)),
         'holdfast_address_held{host="old",address="192.0.2.9"}': steps((1, before + after)),
         'holdfast_finding_info{host="new",rule="same_timeline",severity="critical",where="old"}': steps(
-            (None, before), (1, 4), (None, after - 4)
+            (None, before), (1, 4), (STALE, 1)
         ),
         'holdfast_finding_info{host="new",rule="routes_to_leader",severity="critical",where="new"}': steps(
-            (None, before), (1, 2), (None, after - 2)
+            (None, before), (1, 2), (STALE, 1)
         ),
-        'holdfast_operation_running{host="old",playbook="switchover.yml"}': steps(
-            (None, before + delay), (1, 6), (None, after - 6 - delay)
-        ),
+        **{
+            f'holdfast_disruption_start_timestamp_seconds{{host="old",target="old",service="{service}"}}': (
+                steps((None, before + delay), ((before - 3) * 15, 6), (STALE, 1))
+            )
+            for service in ("primary", "patroni.service")
+        },
     }
     test = {
         "interval": "15s",

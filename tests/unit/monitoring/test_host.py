@@ -239,6 +239,26 @@ def test_a_run_between_two_looks_is_told_for_a_minute(
     assert program.operation() == {}
 
 
+def test_disruptions_are_reported_until_a_minute_after_their_last_renewal(
+    program: ModuleType, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    directory = tmp_path / "disruptions"
+    monkeypatch.setattr(program, "DISRUPTIONS", str(directory))
+    assert program.read_disruptions() == {}
+    directory.mkdir()
+    for name in ("fd00%3A%3A2,valkey-server@7001.service", "node3,host"):
+        (directory / name).write_text("1700000000\n")
+    os.utime(directory / "node3,host", (0, 0))
+    answers = {"disruptions": program.read_disruptions(), "work": [Work("Moving slots", 10), Work("Waiting", 3)]}
+    reported(program, tmp_path, program.Collector(settings(tmp_path), "1.0.0"), answers)
+    found = re.findall(
+        "^holdfast_disruption_start_timestamp_seconds(.*)", (tmp_path / "holdfast.prom").read_text(), re.MULTILINE
+    )
+    assert len(found) == 2
+    assert any('service="slots"' in line for line in found)
+    assert any('target="fd00::2"' in line and float(line.split()[-1]) == 1700000000 for line in found)
+
+
 def test_long_work_is_a_metric_once_for_each_name(program: ModuleType, tmp_path: Path) -> None:
     pieces = [Work("Moving slots", 10, done=25, total=100), Work("Moving slots", 5), Work("Waiting", 3)]
     reported(program, tmp_path, program.Collector(settings(tmp_path), "1.0.0"), {"work": pieces})
