@@ -12,6 +12,7 @@
       login_port: "{{ cluster_plan.ports.postgresql }}"
       login_user: postgres
       login_db: postgres
+      connect_params: "{{ cluster_plan.patroni.connect_params }}"
   tasks:
     - name: Check that a backup host is configured
       ansible.builtin.assert:

@@ -30,13 +30,16 @@ argument_specs:
           key_secret: {description: The S3 secret access key., type: str, no_log: true}
           options: {description: Additional pgBackRest repository options., type: dict, no_log: true}
       clone_sql:
-        description: SQL to run as the superuser before clients can connect, for example to mask personal data.
+        description: SQL to run before clients can connect, for example to mask personal data.
         type: list
         elements: dict
         default: []
         options:
           database: {description: Database to run the query in., type: str, required: true}
           query: {description: One or more SQL statements to run., type: str, required: true}
+          role:
+            description: Role whose privileges the query has. By default, it has those of the database's owner and can write to every table.
+            type: str
 includes: [restore_postgresql, site]
 needs: [[postgresql]]
 hosts: {uses: [all], requires: [all]}

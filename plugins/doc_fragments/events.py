@@ -32,7 +32,9 @@ options:
     type: str
     required: true
   session_role:
-    description: Role to switch to after connecting. By default, the session runs as O(login_user).
+    description:
+      - Role whose privileges the session has. The default is O(login_user) or, in place of a superuser, the owner of the tables.
+      - On a primary, a superuser creates a temporary role named C(holdfast_limited_*), which C(pg_hba.conf) must admit with a password.
     type: str
     default: ''
   ssl_mode:

@@ -7,9 +7,13 @@ from __future__ import annotations
 MONITOR = "monitor"
 # Exists only during a restore.
 RESTORER = "restorer"
+# Exists only while an operation writes to an application's tables. See postgresql/limited.py.
+LIMITED = "holdfast_limited"
 # Exists only in PgBouncer, where it would shadow a PostgreSQL user with the same name.
 CONSOLE = "pgbouncer_console"
-POSTGRESQL = frozenset((CONSOLE, "dumper", MONITOR, "pgbouncer", "postgres", "replicator", RESTORER, "rewinder"))
+POSTGRESQL = frozenset(
+    (CONSOLE, "dumper", LIMITED, MONITOR, "pgbouncer", "postgres", "replicator", RESTORER, "rewinder")
+)
 # `default` is built into Valkey.
 VALKEY = frozenset(
     ("admin", "backup", "default", MONITOR, "replication", "respread", "sentinel", "sentinel_check", "watcher")

@@ -188,7 +188,7 @@ from ..module_utils.files.content import read_text
 from ..module_utils.inventory import configuration, secrets
 from ..module_utils.inventory.content import settings_without_secrets
 from ..module_utils.inventory.valkey import ASKED
-from ..module_utils.postgresql.sql import PSQL_OPTIONS
+from ..module_utils.postgresql.sql import CONFIGURED_SETTINGS, PSQL_OPTIONS, conninfo
 from ..module_utils.refusal import Refusal
 from ..module_utils.valkey.host.config import parse_config
 
@@ -211,12 +211,12 @@ ENVIRONMENT = {
     "PATRONI_POSTGRESQL_CONNECT_ADDRESS": ("postgresql", "connect_address"),
     "PATRONI_POSTGRESQL_DATA_DIR": ("postgresql", "data_dir"),
 }
-QUERY = """
+QUERY = f"""
 SELECT json_build_object(
   'version', current_setting('server_version_num')::int / 10000,
   'replica', pg_is_in_recovery(),
-  'settings', (SELECT json_object_agg(name, json_build_object('value', current_setting(name), 'source', source, 'file', sourcefile))
-    FROM pg_settings WHERE context <> 'internal'),
+  'settings', (SELECT json_object_agg(name, json_build_object('value', value, 'source', source, 'file', sourcefile))
+    FROM {CONFIGURED_SETTINGS} WHERE context <> 'internal'),
   'hba', pg_read_file(current_setting('hba_file')),
   'users', (SELECT coalesce(json_agg(json_build_object('name', rolname, 'super', rolsuper, 'inherit', rolinherit,
       'createrole', rolcreaterole,
@@ -466,13 +466,14 @@ class Psql:
                 "--",
                 *self._command,
             ]
-        self._environment = {"PGAPPNAME": "cluster_facts", "PGOPTIONS": "-c default_transaction_read_only=on"}
+        self._environment = {"PGAPPNAME": "cluster_facts"}
         if superuser.get("password"):
             self._environment["PGPASSWORD"] = str(superuser["password"])
 
     def json(self, statement: str, database: str = "postgres") -> Any:
         """Run a statement and parse its JSON result. The SQL is passed on stdin to keep it out of the process list."""
-        return json.loads(self._host.run([*self._command, "-d", database, "-f", "-"], self._environment, statement))
+        target = conninfo(database, default_transaction_read_only="on")
+        return json.loads(self._host.run([*self._command, "-d", target, "-f", "-"], self._environment, statement))
 
 
 def postgresql(host: Host, config: Mapping[str, Any]) -> dict[str, Any]:

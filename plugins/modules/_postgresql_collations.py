@@ -65,9 +65,6 @@ FROM pg_index JOIN pg_class c ON c.oid = indexrelid WHERE indexrelid = %s::text:
 
 def rebuild(module: AnsibleModule, session: Session, database: str) -> None:
     """Rebuild the outdated indexes of a database, and record the new versions. Raises Refusal."""
-    session.inspect(
-        "SELECT set_config(name, '0', false) FROM pg_settings WHERE name IN ('lock_timeout', 'transaction_timeout')"
-    )
     outdated = [item for item in session.inspect(queries.SORTED)[0]["sorted"] if item["outdated"]]
     for name in (item["name"] for item in outdated if item["kind"] == "index"):
         (index,) = session.inspect(INDEX, name)

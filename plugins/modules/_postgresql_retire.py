@@ -105,7 +105,7 @@ def disconnect_clients(module: AnsibleModule, users: list[str]) -> None:
         try:
             login = {"password": pools["password"], **reader.verified_tls(pools)}
             with contextlib.closing(
-                reader.connect(address, pools["port"], "pgbouncer_console", "pgbouncer", **login)
+                reader.connect_pool(address, pools["port"], "pgbouncer_console", "pgbouncer", **login)
             ) as console:
                 for client in rows(console, "SHOW CLIENTS"):
                     # PgBouncer 1.24 added both the ID and the command.

@@ -141,7 +141,7 @@ from ansible.module_utils.basic import AnsibleModule
 from ..module_utils.files.content import read_text, replace_file
 from ..module_utils.files.rights import rights_of
 from ..module_utils.postgresql.scram import SALT_BYTES, verifier
-from ..module_utils.postgresql.sql import PSQL_OPTIONS
+from ..module_utils.postgresql.sql import CONFIGURED_SETTINGS, PSQL_OPTIONS, conninfo
 from ..module_utils.postgresql.standalone import (
     ACCEPTABLE,
     OWN_MARK,
@@ -167,9 +167,9 @@ SELECT json_build_object(
   'replica', pg_is_in_recovery(),
   'system', (SELECT system_identifier::text FROM pg_control_system()),
   'settings', (SELECT json_object_agg(name, setting) FROM pg_settings WHERE name IN ({", ".join(f"'{name}'" for name in SETTINGS)})),
-  'declared', (SELECT json_object_agg(name, current_setting(name)) FROM pg_settings WHERE source = 'configuration file'
+  'declared', (SELECT json_object_agg(name, value) FROM {CONFIGURED_SETTINGS} WHERE source = 'configuration file'
     AND sourcefile NOT LIKE '%/holdfast-adopt.conf'),
-  'altered', (SELECT json_agg(name ORDER BY name) FROM pg_settings WHERE sourcefile LIKE '%/postgresql.auto.conf'),
+  'altered', (SELECT json_agg(name ORDER BY name) FROM {CONFIGURED_SETTINGS} WHERE sourcefile LIKE '%/postgresql.auto.conf'),
   'md5', (SELECT json_agg(rolname ORDER BY rolname) FROM pg_authid WHERE rolpassword LIKE 'md5%'),
   'slots', (SELECT json_agg(slot_name ORDER BY slot_name) FROM pg_replication_slots WHERE NOT temporary),
   'tablespaces', (SELECT json_agg(spcname ORDER BY spcname) FROM pg_tablespace WHERE spcname !~ '^pg_'),
@@ -219,7 +219,7 @@ class Standalone:
     def sql(self, statement: str, database: str = "postgres") -> str:
         """Run SQL as the superuser, passing it on stdin to keep it out of the process list."""
         runuser = self._module.get_bin_path("runuser", required=True)
-        psql = ["psql", *PSQL_OPTIONS, "-h", SOCKET_DIR, "-p", str(self.listed.port), "-d", database]
+        psql = ["psql", *PSQL_OPTIONS, "-h", SOCKET_DIR, "-p", str(self.listed.port), "-d", conninfo(database)]
         return self._run([runuser, "-u", USER, "--", *psql, "-f", "-"], statement).strip()
 
     def control(self) -> tuple[str, str]:

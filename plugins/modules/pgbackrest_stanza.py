@@ -90,7 +90,7 @@ from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils.pgbackrest.members import reachable_only
 from ..module_utils.pgbackrest.repository import Stanza, parse
-from ..module_utils.postgresql.sql import PSQL_OPTIONS
+from ..module_utils.postgresql.sql import PSQL_OPTIONS, conninfo
 from ..module_utils.refusal import Refusal
 
 MISMATCH = "do not match the database"
@@ -125,7 +125,8 @@ def read(module: AnsibleModule) -> Stanza:
 def is_replica(module: AnsibleModule) -> bool:
     """Return whether the local PostgreSQL server is in recovery. Fails the module on error."""
     port = str(module.params["port"])
-    query = ["psql", *PSQL_OPTIONS, "-p", port, "-U", "postgres", "-d", "postgres", "-c", "SELECT pg_is_in_recovery()"]
+    login = ["-p", port, "-U", "postgres", "-d", conninfo("postgres")]
+    query = ["psql", *PSQL_OPTIONS, *login, "-c", "SELECT pg_is_in_recovery()"]
     code, out, err = module.run_command(["runuser", "--user", "postgres", "--", *query], cwd="/")
     if code:
         module.fail_json(msg=f"Cannot determine whether the local PostgreSQL server is the primary: {err.strip()}")

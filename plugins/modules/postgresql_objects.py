@@ -263,10 +263,24 @@ def reconcile_extensions(
     """Create and update the extensions of a database. Raises Refusal and driver errors."""
     with connect(module.params, database["name"], changes) as session:
         installed = session.inspect(extensions.INSTALLED)
-    for change in extensions.changes(database, installed, not_loaded):
-        # TimescaleDB accepts an update only as the first statement of a session.
-        with connect(module.params, database["name"], changes, only_plan) as session:
-            session.apply([change])
+    for name in database["extensions"]:
+        for change in extensions.changes({**database, "extensions": [name]}, installed, not_loaded):
+            with connect(module.params, database["name"], changes) as session:
+                schema = extensions.CATALOG.get(name, extensions.Extension()).schema
+                overloads = [row["signature"] for row in session.query(extensions.OVERLOADS, name, schema)]
+            if overloads:
+                error = Refusal(
+                    f"Cannot {change.description}, because its script could run an application's {', '.join(overloads)} as the superuser",
+                    "Move them to another schema, or review them and make postgres their owner. Then rerun site.yml.",
+                )
+                if all(row["extname"] != name for row in installed):
+                    raise error
+                # The installed version keeps working.
+                module.warn(str(error))
+                continue
+            # TimescaleDB accepts an update only as the first statement of a session.
+            with connect(module.params, database["name"], changes, only_plan) as session:
+                session.apply([change])
     for warning in extensions.without_update(database, installed):
         module.warn(warning)
 

@@ -135,7 +135,7 @@ from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
 
-from ..module_utils.postgresql.reader import connect, find_driver, login, one_line, verified_tls
+from ..module_utils.postgresql.reader import connect_pool, find_driver, login, one_line, verified_tls
 from ..module_utils.postgresql.scram import is_verifier, matches, new_verifier
 from ..module_utils.refusal import Refusal
 
@@ -149,7 +149,9 @@ class Pools:
 
     def _connect(self, name: str, database: str, user: str, password: str) -> Any:
         pools = self._desired
-        return connect(pools["hosts"][name], pools["port"], user, database, password=password, **verified_tls(pools))
+        return connect_pool(
+            pools["hosts"][name], pools["port"], user, database, password=password, **verified_tls(pools)
+        )
 
     def _console(self, name: str) -> Any:
         said = ""

@@ -132,7 +132,7 @@ from ansible.module_utils.basic import AnsibleModule
 from ..module_utils.pgbouncer.remote import rows
 from ..module_utils.pgbouncer.renew import renew
 from ..module_utils.postgresql.defaults import QUERY, Default, affected, differing, nearest, parse, requested
-from ..module_utils.postgresql.reader import connect, find_driver, login, one_line, verified_tls
+from ..module_utils.postgresql.reader import connect_pool, find_driver, login, one_line, verified_tls
 from ..module_utils.refusal import Refusal
 
 
@@ -211,7 +211,7 @@ class Consoles:
 
     def _connect(self, desired: dict[str, Any], name: str, address: str) -> Any:
         try:
-            return connect(
+            return connect_pool(
                 address,
                 desired["port"],
                 desired["user"],

@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -21,6 +21,9 @@ _LIST_SETTINGS = frozenset(
         "temp_tablespaces",
     }
 )
+_LIST_ITEM = re.compile(r'(?:"[^"]*")+|[^,\s]+')
+# A role's settings can contain line breaks, and the text after one is not a statement.
+_STATEMENT = re.compile(r"""^[A-Z](?:'[^']*'|"[^"]*"|[^'";])*;""", re.MULTILINE)
 _TOC = re.compile(r"^\d+; \d+ \d+ (?P<kind>[A-Z][A-Z ]*[A-Z]) (?P<schema>\S+) (?P<rest>.+) (?P<owner>\S+)$")
 _CRON = re.compile(r"(EXTENSION -|COMMENT - EXTENSION) pg_cron |((ACL|COMMENT) - SCHEMA|[A-Z ]+) cron ")
 _SRIDS = re.compile(r"TABLE DATA \S+ spatial_ref_sys ")
@@ -96,6 +99,16 @@ def data_tables(text: str) -> list[str]:
     return [f"{match['schema']}.{match['rest']}" for match in matches if match and match["kind"] == "TABLE DATA"]
 
 
+def rows_by_owner(entries: Iterable[str], extension_tables: Collection[str]) -> dict[str, list[str]]:
+    """Return the lines of `pg_restore --list` that load an application's tables, by owner. extension_tables has `SCHEMA NAME` items."""
+    found: dict[str, list[str]] = {}
+    for line in entries:
+        match = re.fullmatch(r"\d+; \d+ \d+ TABLE DATA (?P<table>.*) (?P<owner>.*)", line)
+        if match and match["table"] not in extension_tables:
+            found.setdefault(match["owner"], []).append(line)
+    return found
+
+
 def create_statement(name: str, properties: Mapping[str, Any]) -> str:
     """Return a CREATE DATABASE statement that matches the dumped database."""
     parts = [f"CREATE DATABASE {identifier(name)} TEMPLATE template0"]
@@ -129,7 +142,9 @@ def property_statements(name: str, properties: Mapping[str, Any]) -> list[str]:
     ]
     for subject, setting in settings:
         key, _equals, value = setting.partition("=")
-        shown = value if key in _LIST_SETTINGS else literal(value)
+        # With SET ... FROM CURRENT, the owner of a database can store a list that is not valid SQL.
+        values = map(unquoted, _LIST_ITEM.findall(value)) if key in _LIST_SETTINGS else [value]
+        shown = ", ".join(map(literal, values)) or "''"
         statements.append(f"ALTER {subject} SET {identifier(key)} TO {shown}")
     if properties.get("connection_limit", -1) >= 0:
         statements.append(f"ALTER {database} CONNECTION LIMIT {int(properties['connection_limit'])}")
@@ -153,7 +168,7 @@ def role_statements(text: str, known: set[str], skipped: Collection[str] = ()) -
     always skipped, as are tablespaces, whose directories are host-specific.
     """
     statements, made = [], []
-    for line in text.splitlines():
+    for line in _STATEMENT.findall(text):
         match = _ROLE_STATEMENT.match(line)
         if not match:
             continue
@@ -174,5 +189,5 @@ def role_statements(text: str, known: set[str], skipped: Collection[str] = ()) -
             if names & known:
                 continue
             made += sorted(names)
-        statements.append(re.sub(r' GRANTED BY ("(?:[^"]|"")+"|[^\s;]+);', ";", line))
+        statements.append(re.sub(r' GRANTED BY ("(?:[^"]|"")+"|[^\s;]+);$', ";", line) if grant else line)
     return statements, made

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import json
 
+from ..postgresql import limited
 from ..refusal import Refusal
 from .instance import Instance
 from .proofs import Check
@@ -43,7 +44,8 @@ def check(server: Instance, database: str) -> list[Check]:
             continue
         try:
             script = "".join(f"SELECT max(length(v)) FROM ({query} LIMIT 100) q (v);\n" for query in queries)
-            server.query(script, database)
+            if script:
+                server.query(limited.read_only(script, "true"), database)
             checks.append(Check(name, True, f"read {len(queries)} columns and tables"))
         except Refusal as error:
             checks.append(Check(name, False, f"{str(error)[:300]}. {_REMEDY}"))

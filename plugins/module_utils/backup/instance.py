@@ -16,6 +16,7 @@ from dataclasses import dataclass
 
 from ..files.content import replace_file
 from ..files.rights import rights_of_user
+from ..postgresql import limited
 from ..postgresql.reader import essential_libraries
 from ..postgresql.sql import PSQL_OPTIONS, conninfo
 from ..progress.command import run_program
@@ -254,7 +255,7 @@ def probes(instance: Instance, queries: Sequence[Mapping[str, str]]) -> list[tup
     found = []
     for probe in queries:
         try:
-            answer = instance.query(probe["query"], probe.get("database", "postgres"))
+            answer = instance.query(limited.read_only(probe["query"]), probe.get("database", "postgres"))
             found.append((probe.get("name", probe["query"]), answer == "t", answer[:200]))
         except Refusal as error:
             found.append((probe.get("name", probe["query"]), False, str(error)[:400]))

@@ -7,14 +7,15 @@ A database is restored under a temporary name and swapped in only when it is com
 from __future__ import annotations
 
 import contextlib
+import json
 import time
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
 
-from ..own_users import RESTORER
-from ..postgresql import scram
+from ..own_users import LIMITED, RESTORER
+from ..postgresql import limited, scram
 from ..postgresql.sql import PSQL_OPTIONS, conninfo, identifier, literal, qualified
 from ..progress.command import run_program
 from ..refusal import Refusal
@@ -29,6 +30,7 @@ from .dump import (
     property_statements,
     required_roles,
     role_statements,
+    rows_by_owner,
 )
 from .selection import DesiredState
 
@@ -37,38 +39,51 @@ SWAP_SECONDS = 60
 
 @dataclass(frozen=True)
 class Server:
-    """The primary to restore to. Without a password, only unprivileged queries are possible."""
+    """The primary to restore to. `password` is that of `user`. Without one, only unprivileged queries are possible."""
 
     context: Context
     host: str
     password: str
+    user: str = RESTORER
 
-    def run(self, program: str, *options: str, what: str = "", given: str | None = None) -> str:
-        """Run a PostgreSQL client against the primary as the restore role. Raises Refusal."""
+    def run(
+        self,
+        program: str,
+        database: str,
+        *options: str,
+        what: str = "",
+        given: str | None = None,
+        **settings: str | None,
+    ) -> str:
+        """Run a PostgreSQL client against the primary. See sql.conninfo for settings. Raises Refusal."""
         port = self.context.section("postgresql")["port"]
-        user = RESTORER if self.password else self.context.section("postgresql")["user"]
+        user = self.user if self.password else self.context.section("postgresql")["user"]
+        if user == RESTORER:
+            # Create objects as the superuser so that none depends on the temporary restore role.
+            # Building a large index can exceed the usual temp_file_limit.
+            # Statements that restore roles contain verifiers.
+            settings |= {"role": "postgres", "temp_file_limit": "-1", "log_min_duration_statement": "-1"}
         reach = [f"--host={self.host}", f"--port={port}", f"--username={user}", "--no-password"]
-        # Create objects as the superuser so that none depends on the temporary restore role.
-        # Building a large index can exceed the usual temp_file_limit.
-        # Statements that restore roles contain verifiers.
-        settings = "-c temp_file_limit=-1 -c log_min_duration_statement=-1 -c role=postgres"
-        role = {"PGOPTIONS": settings} if self.password else {}
         return run_program(
-            [logical.program(self.context, program), *reach, *options],
-            environment={**logical.environment(self.context, self.password), **role},
+            [logical.program(self.context, program), *reach, f"--dbname={conninfo(database, **settings)}", *options],
+            environment=logical.environment(self.context, self.password),
             given=given,
             what=what or program,
         )
 
     def query(self, sql: str, database: str = "postgres") -> str:
         """Return the output of a query, one row per line with |-separated fields. Raises Refusal."""
-        options = [*PSQL_OPTIONS, f"--dbname={conninfo(database)}"]
-        return self.run("psql", *options, given=sql, what=f"SQL on {self.host}").strip()
+        return self.run("psql", database, *PSQL_OPTIONS, given=sql, what=f"SQL on {self.host}").strip()
 
     def do(self, sql: str, database: str = "postgres") -> None:
         """Run a statement that cannot run inside a transaction. Raises Refusal."""
-        options = [*PSQL_OPTIONS, f"--dbname={conninfo(database)}", "--command", sql]
-        self.run("psql", *options, what=f"SQL on {self.host}")
+        self.run("psql", database, *PSQL_OPTIONS, "--command", sql, what=f"SQL on {self.host}")
+
+    @contextlib.contextmanager
+    def as_application(self, database: str, scope: limited.Scope) -> Iterator[Server]:
+        """Yield this server with a limited login. Loading rows runs the application's checks and generated columns. Raises Refusal."""
+        with limited.login(self.query, database, scope) as password:
+            yield replace(self, user=LIMITED, password=password) if password else self
 
 
 def load(
@@ -156,10 +171,25 @@ def _filled(server: Server, desired: DesiredState, dump: Dump, into: str) -> Ite
 _TIMESCALEDB = "SELECT extnamespace::regnamespace FROM pg_catalog.pg_extension WHERE extname = 'timescaledb'"
 
 
-def _restore_entries(server: Server, dump: Dump, database: str, entries: Sequence[str], *options: str) -> None:
+_EXTENSION_TABLES = """
+SELECT nspname || ' ' || relname FROM pg_depend JOIN pg_class c ON c.oid = objid JOIN pg_namespace n ON n.oid = relnamespace
+WHERE classid = c.tableoid AND deptype = 'e'
+"""
+
+
+def _restore_entries(
+    server: Server, dump: Dump, database: str, entries: Sequence[str], *options: str, **settings: str
+) -> None:
     if entries:
-        common = ["--exit-on-error", "--use-list=/dev/stdin", f"--dbname={conninfo(database)}"]
-        server.run("pg_restore", *common, *options, dump.folder, given="\n".join(entries) + "\n")
+        arguments = ["--exit-on-error", "--use-list=/dev/stdin", *options, dump.folder]
+        server.run("pg_restore", database, *arguments, given="\n".join(entries) + "\n", **settings)
+
+
+def _split_rows(server: Server, database: str, entries: Sequence[str]) -> tuple[dict[str, list[str]], list[str]]:
+    """Return the entries that load an application's tables, by owner, and those that are left to the superuser."""
+    rows = rows_by_owner(entries, set(server.query(_EXTENSION_TABLES, database).splitlines()))
+    taken = {line for lines in rows.values() for line in lines}
+    return rows, [line for line in entries if line not in taken]
 
 
 def _restore(server: Server, dump: Dump, database: str, jobs: int) -> None:
@@ -168,12 +198,17 @@ def _restore(server: Server, dump: Dump, database: str, jobs: int) -> None:
     restore(entries.extensions)
     if schema := server.query(_TIMESCALEDB, database):
         server.do(f"SELECT {schema}.timescaledb_pre_restore()", database)
-        restore(entries.main, "--section=pre-data")
-        restore(entries.catalog)
-        restore(entries.main, "--section=data", "--section=post-data", f"--jobs={jobs}")
+    rows, others = _split_rows(server, database, entries.main)
+    restore(others, "--section=pre-data")
+    restore(entries.catalog)
+    restore(others, "--section=data", f"--jobs={jobs}")
+    for owner, lines in rows.items():
+        scope = limited.Scope(f"pg_get_userbyid(relowner) = {literal(owner)}", ["INSERT"])
+        with server.as_application(database, scope) as application:
+            _restore_entries(application, dump, database, lines, f"--jobs={jobs}")
+    restore(others, "--section=post-data", f"--jobs={jobs}")
+    if schema:
         server.do(f"SELECT {schema}.timescaledb_post_restore()", database)
-    else:
-        restore(entries.main, f"--jobs={jobs}")
 
 
 def _start_jobs(server: Server, dump: Dump, database: str) -> list[str]:
@@ -230,15 +265,39 @@ def _load_data(server: Server, dump: Dump, into: str, exists: bool, check: bool)
         raise Refusal(
             f"The dump contains data for table {missing[0]}, which does not exist in {into}. Restore the schema first"
         )
-    used = [table for table in listed if server.query(f"SELECT 1 FROM {qualified(table)} LIMIT 1", into)]
+    used = [table for table in listed if _has_rows(server, into, table)]
     if used:
         raise Refusal(f"Table {used[0]} in {into} is not empty. Nothing was changed. Restore into empty tables")
+    relations = f"nspname || '.' || relname = ANY (ARRAY[{', '.join(map(literal, listed))}]::text[])"
+    if triggers := server.query(_REPLICA_TRIGGERS.format(relations=relations), into):
+        raise Refusal(
+            f"These triggers in {into} would fire for the restored rows: {triggers}. Nothing was changed",
+            "Disable them during the restore",
+        )
     if not check:
-        options = ["--data-only", "--disable-triggers", "--single-transaction", f"--dbname={conninfo(into)}"]
-        server.run("pg_restore", *options, dump.folder)
+        entries = passes(dump.listing)
+        rows, others = _split_rows(server, into, [*entries.extensions, *entries.catalog, *entries.main, *entries.cron])
+        options = ["--data-only", "--single-transaction"]
+        with server.as_application(into, limited.Scope(relations, ["INSERT"], skips_triggers=True)) as application:
+            lines = [line for lines in rows.values() for line in lines]
+            _restore_entries(application, dump, into, lines, *options, session_replication_role="replica")
+        _restore_entries(server, dump, into, others, *options, "--disable-triggers")
     return {"database": into, "replaces": False, "kept": "", "tables": len(listed)}
 
 
+def _has_rows(server: Server, database: str, table: str) -> bool:
+    sql = f"SELECT 1 FROM {qualified(table)} LIMIT 1"
+    # A dry run connects as the dump user, which cannot create roles.
+    if server.password:
+        sql = limited.read_only(sql, f"c.oid = {literal(qualified(table))}::regclass")
+    return bool(server.query(sql, database))
+
+
+# session_replication_role = replica disables all triggers but these.
+_REPLICA_TRIGGERS = """
+SELECT string_agg(tgname || ' on ' || tgrelid::regclass, ', ') FROM pg_trigger JOIN pg_class c ON c.oid = tgrelid
+JOIN pg_namespace n ON n.oid = relnamespace WHERE tgenabled IN ('A', 'R') AND tgtype & 4 = 4 AND {relations}
+"""
 _TABLE_NAMES = """
 SELECT n.nspname || '.' || c.relname FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
 WHERE c.relkind IN ('r', 'p') AND n.nspname NOT LIKE 'pg\\_%' AND n.nspname <> 'information_schema'
@@ -270,23 +329,24 @@ def _load_tables(server: Server, desired: DesiredState, dump: Dump, exists: bool
     with _filled(server, desired, dump, f"{into}_tables") as name:
         _require_children(server, name, desired.tables)
         selected = [f"--table={qualified(table)}" for table in desired.tables]
-        text = server.run("pg_dump", *selected, f"--dbname={conninfo(name)}")
-        schemas = sorted({table.partition(".")[0] for table in desired.tables})
-        before = [
-            f"CREATE SCHEMA IF NOT EXISTS {identifier(schema)} AUTHORIZATION {identifier(_schema_owner(server, name, schema))}"
-            for schema in schemas
-        ]
-        before += [f"CREATE SCHEMA {identifier(kept)}"] if kept else []
-        before += [f"ALTER TABLE {qualified(table)} SET SCHEMA {identifier(kept)}" for table in there]
-        options = [
-            "--no-psqlrc",
-            "-q",
-            "-v",
-            "ON_ERROR_STOP=1",
-            "--single-transaction",
-            f"--dbname={conninfo(into)}",
-        ]
-        server.run("psql", *options, given=";\n".join(before) + ";\n" + text, what=f"Loading tables into {into}")
+        text = server.run("pg_dump", name, *selected)
+        owner = _table_owner(server, name, desired.tables)
+        for schema in sorted({table.partition(".")[0] for table in desired.tables}):
+            authorization = identifier(_schema_owner(server, name, schema))
+            server.do(f"CREATE SCHEMA IF NOT EXISTS {identifier(schema)} AUTHORIZATION {authorization}", into)
+        if kept:
+            server.do(f"CREATE SCHEMA {identifier(kept)} AUTHORIZATION {identifier(owner)}", into)
+        moves = "".join(f"ALTER TABLE {qualified(table)} SET SCHEMA {identifier(kept)};\n" for table in there)
+        try:
+            with server.as_application(into, limited.Scope(privileges=(), role=owner)) as application:
+                options = [*PSQL_OPTIONS, "--single-transaction"]
+                application.run("psql", into, *options, given=moves + text, what=f"Loading tables into {into}")
+        except Refusal:
+            if kept:
+                # This fails if the tables were moved, or if the server is down. The first error explains both.
+                with contextlib.suppress(Refusal):
+                    server.do(f"DROP SCHEMA {identifier(kept)}", into)
+            raise
     return {"database": into, "replaces": bool(there), "kept": kept, "tables": len(desired.tables)}
 
 
@@ -305,6 +365,19 @@ def _require_children(server: Server, database: str, tables: Sequence[str]) -> N
                 f"The rows of {table} are stored in child tables, such as {missing[0]}. Nothing was changed",
                 "Restore the whole database under another name (restore_into), and copy the rows from there",
             )
+
+
+def _table_owner(server: Server, database: str, tables: Sequence[str]) -> str:
+    """Return the role that owns the tables, as which they are loaded. Raises Refusal if there are several."""
+    listed = ", ".join(f"{literal(qualified(table))}::regclass" for table in tables)
+    sql = f"SELECT json_agg(DISTINCT pg_get_userbyid(relowner)) FROM pg_class WHERE oid IN ({listed})"
+    owners: list[str] = json.loads(server.query(sql, database))
+    if len(owners) > 1:
+        raise Refusal(
+            f"The tables have different owners ({', '.join(owners)}). Nothing was changed",
+            "Restore the tables of each owner separately",
+        )
+    return owners[0]
 
 
 def _schema_owner(server: Server, database: str, schema: str) -> str:

@@ -8,6 +8,7 @@ from collections.abc import Sequence
 
 from ..pgbackrest import recovery
 from ..pgbackrest.repository import newest
+from ..postgresql.sql import conninfo
 from ..progress.command import run_program
 from ..refusal import Refusal
 from . import account, clock, extensions, instance, physical, recoverability
@@ -69,6 +70,8 @@ def _recovered(
 
 def _program(name: str, server: instance.Instance, options: Sequence[str]) -> Check:
     reach = [f"--host={server.folder}", f"--port={server.port}", f"--username={instance.USER}"]
+    # With --all, the options of this connection also apply to the other databases.
+    reach.append(f"--maintenance-db={conninfo('postgres')}")
     try:
         run_program(
             [f"{server.bin_dir}/{name}", "--progress", *reach, *options],

@@ -109,7 +109,7 @@ def _physical(context: Context, desired: DesiredState, server: Server, check: bo
                     f"--host={found.folder}",
                     f"--port={found.port}",
                     "--username=postgres",
-                    f"--dbname={conninfo(desired.database)}",
+                    f"--dbname={conninfo(desired.database, client_encoding=None)}",
                 ],
                 what=f"pg_dump of {plan.backup.label}",
             )

@@ -10,7 +10,7 @@ from . import archive as archives
 from .akka import Journal
 from .export import PROGRAM, Made, Order, Place, Writer, existing, reported_tables
 from .marten import Task
-from .psql import Reach, Session
+from .psql import Reach, Session, as_application
 
 
 def read(session: Session, mapping: str, schema: str, snapshot_schema: str) -> Journal:
@@ -25,7 +25,8 @@ def export(reach: Reach, place: Place, order: Order, *, check: bool = False) -> 
     there = None if place.again else existing(place.backup_dir, order, archives.AKKA, reach.database)
     if there:
         return there
-    with Session(reach, PROGRAM) as holder:
+    schemas = akka.schemas(order.more["mapping"], order.schema, order.more["snapshot_schema"])
+    with as_application(reach, schemas, writes=False) as owner, Session(owner, PROGRAM) as holder:
         holder.ask("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY")
         journal = read(holder, order.more["mapping"], order.schema, order.more["snapshot_schema"])
         table = journal.qualified(journal.journal.name)
@@ -48,7 +49,7 @@ def export(reach: Reach, place: Place, order: Order, *, check: bool = False) -> 
             number, old = holder.rows(ranges.unchanged_query(table, where, oldest))[0]
             return int(number) == rows and old == "t"
 
-        return Writer(reach, place, order, holder, reported, unchanged).write(tasks)
+        return Writer(owner, place, order, holder, reported, unchanged).write(tasks)
 
 
 def given(journal: Journal) -> str:

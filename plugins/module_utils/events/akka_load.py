@@ -79,7 +79,8 @@ def load(reach: Reach, archive: Archive, folder: str, desired: DesiredState, *, 
     """Import an archive whose checksums have been verified, or do a dry run if `check` is set. Raises Refusal."""
     archives.require_importable(archive, archives.AKKA)
     encryption.require_identity(archive, folder, desired.identity)
-    with Session(reach, PROGRAM) as session:
+    schemas = akka.schemas(desired.mapping, desired.schema, desired.snapshot_schema)
+    with psql.as_application(reach, schemas, writes=True) as owner, Session(owner, PROGRAM) as session:
         journal = read(session, desired.mapping, desired.schema, desired.snapshot_schema)
         require_alone(session, journal.schema)
         _evaluate(journal, archive)

@@ -192,7 +192,7 @@ def export(reach: Reach, place: Place, order: Order, *, check: bool = False) -> 
     there = None if place.again else existing(place.backup_dir, order, archives.MARTEN, reach.database)
     if there:
         return there
-    with Session(reach, PROGRAM) as holder:
+    with psql.as_application(reach, [order.schema], writes=False) as owner, Session(owner, PROGRAM) as holder:
         holder.ask("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY")
         shape = read_shape(holder, order.schema)
         carried = require_known(shape, order.carry)
@@ -226,7 +226,7 @@ def export(reach: Reach, place: Place, order: Order, *, check: bool = False) -> 
             number, old = holder.rows(query)[0]
             return int(number) == rows and old == "t"
 
-        return Writer(reach, place, order, holder, reported, unchanged).write(tasks)
+        return Writer(owner, place, order, holder, reported, unchanged).write(tasks)
 
 
 def reported_tables(tables: Sequence[Table], tasks: Sequence[Task]) -> dict[str, Any]:

@@ -11,7 +11,7 @@ from . import archive as archives
 from . import encryption, fill, merge, references
 from .archive import Archive
 from .export import read_shape
-from .psql import Reach, Session
+from .psql import Reach, Session, as_application
 from .target import (
     PRESERVE,
     PROGRAM,
@@ -29,14 +29,14 @@ def load(reach: Reach, archive: Archive, folder: str, desired: DesiredState, *, 
     """Import an archive whose checksums have been verified, or do a dry run if `check` is set. Raises Refusal."""
     archives.require_importable(archive, archives.MARTEN)
     encryption.require_identity(archive, folder, desired.identity)
-    with Session(reach, PROGRAM) as session:
+    with as_application(reach, [desired.schema], writes=True) as owner, Session(owner, PROGRAM) as session:
         require_alone(session, desired.schema)
         shape = read_shape(session, desired.schema)
         columns = evaluate(shape, archive)
         require_wide(session, shape, archive, desired)
         require_quiet(session, shape, desired)
         together = session.ask(references.possible_query(shape)) == "t"
-        target = Target(reach, session, shape, archive, folder, desired, columns, together)
+        target = Target(owner, session, shape, archive, folder, desired, columns, together)
         events, streams = shape.qualified(shape.events.name), shape.qualified(shape.streams.name)
         empty = session.ask(f"SELECT NOT EXISTS (SELECT 1 FROM {events}) AND NOT EXISTS (SELECT 1 FROM {streams})")
         if desired.rebuild_keys and empty != "t":

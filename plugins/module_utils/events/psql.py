@@ -22,6 +22,8 @@ from dataclasses import dataclass, field, replace
 from types import TracebackType
 from typing import IO, Any
 
+from ..own_users import LIMITED, RESTORER
+from ..postgresql import limited
 from ..postgresql.sql import conninfo, literal
 from ..refusal import Refusal
 from ..running import Process
@@ -34,10 +36,7 @@ _NICE = 10
 _LONGEST_ERROR = 1500
 _NOISE = ("LOCATION:", "NOTICE:", "WARNING:", "HINT:")
 _STATE = re.compile(r"(?:ERROR|FATAL):\s+([0-9A-Z]{5}):\s*")
-_SETTINGS = (
-    "-c timezone=UTC -c datestyle=ISO -c intervalstyle=iso_8601 -c extra_float_digits=1 -c bytea_output=hex -c client_encoding=UTF8 "
-    "-c statement_timeout=0 -c idle_in_transaction_session_timeout=0 -c lock_timeout=0 -c row_security=off -c jit=off"
-)
+_SETTINGS = {"timezone": "UTC", "intervalstyle": "iso_8601", "jit": "off"}
 
 
 class SqlError(Refusal):
@@ -59,6 +58,8 @@ class Reach:
     database: str
     environment: Mapping[str, str] = field(default_factory=dict, repr=False)
     role: str = ""
+    # Only as_application sets this.
+    search_path: str = ""
 
     def at(self, database: str) -> Reach:
         """Return the settings for another database on the same server."""
@@ -75,7 +76,7 @@ class Session:
 
     def __enter__(self) -> Session:
         reach = self._reach
-        role = f" -c role={reach.role}" if reach.role else ""
+        chosen = {name: value for name, value in (("role", reach.role), ("search_path", reach.search_path)) if value}
         # Send stderr to a file, because an unread pipe would fill up.
         self._errors = tempfile.TemporaryFile("w+", encoding="utf-8", errors="replace")
         program = os.path.join(reach.bin_dir, "psql")
@@ -84,7 +85,7 @@ class Session:
             f"--host={reach.host}",
             f"--port={reach.port}",
             f"--username={reach.user}",
-            f"--dbname={conninfo(reach.database)}",
+            f"--dbname={conninfo(reach.database, **_SETTINGS, **chosen)}",
         ]
         try:
             self._process = _in_background(
@@ -99,7 +100,6 @@ class Session:
                     **os.environ,
                     "LC_ALL": "C.UTF-8",
                     "PGAPPNAME": self._name,
-                    "PGOPTIONS": _SETTINGS + role,
                     "PGCONNECT_TIMEOUT": "10",
                     **reach.environment,
                 },
@@ -195,6 +195,43 @@ class Session:
     def _copied(self, command: str, descriptor: int, options: str = "") -> int:
         with _path_of(descriptor) as path:
             return int(self._reported(f"{command} '{path}' {options}\n\\echo :ROW_COUNT"))
+
+
+@contextlib.contextmanager
+def as_application(reach: Reach, schemas: Sequence[str], *, writes: bool) -> Iterator[Reach]:
+    """Yield the settings with which to use the tables in `schemas`. Raises Refusal.
+
+    On a primary, a superuser is replaced by a temporary login with the privileges of `reach.role`, or else of the tables' owner.
+    """
+
+    def query(sql: str, database: str) -> str:
+        with Session(replace(reach, database=database, role="")) as session:
+            return session.ask(sql)
+
+    names = ", ".join(map(literal, schemas))
+    privileges = () if reach.role else limited.WRITE if writes else limited.READ
+    scope = limited.Scope(f"nspname IN ({names})", privileges, reach.role, skips_triggers=writes)
+    superuser = query(
+        f"SELECT NOT pg_is_in_recovery() AND EXISTS ({scope.role_query}) FROM pg_user WHERE usename = session_user AND usesuper",
+        reach.database,
+    )
+    if superuser == "f":
+        yield reach
+        return
+    with contextlib.ExitStack() as stack:
+        used = reach
+        if superuser:
+            # pg_hba.conf admits only the plain name from a backup host, where the run lock allows one import at a time.
+            user = LIMITED if reach.user == RESTORER else limited.unique_name()
+            password = stack.enter_context(limited.login(query, reach.database, scope, user))
+            used = replace(reach, user=user, role="", environment={**reach.environment, "PGPASSWORD": password})
+        # The application's triggers may use unqualified names. Schemas that others own stay off the path.
+        with Session(used) as session:
+            path = session.ask(
+                "SELECT string_agg(quote_ident(nspname), ',' ORDER BY nspname = 'public') FROM pg_namespace "
+                f"WHERE nspname IN ({names}, 'public') AND pg_has_role(nspowner, 'USAGE')"
+            )
+        yield replace(used, search_path=path)
 
 
 @contextlib.contextmanager

@@ -18,11 +18,11 @@ ASKED = "SET LOCAL session_replication_role TO DEFAULT"
 def possible_query(shape: Shape) -> str:
     """Build a query that checks whether this session can safely disable the per-row check.
 
-    This requires a superuser and no other insert triggers, such as application triggers or deferrable unique constraints.
+    This requires the SET privilege and no other insert triggers, such as application triggers or deferrable unique constraints.
     """
     events, streams = (literal(shape.qualified(table.name)) for table in (shape.events, shape.streams))
     return (
-        "SELECT current_setting('is_superuser') = 'on' AND coalesce("
+        "SELECT has_parameter_privilege('session_replication_role', 'SET') AND coalesce("
         f"bool_and(p.proname = 'RI_FKey_check_ins' AND k.confrelid = {streams}::regclass), false) "
         "FROM pg_trigger t JOIN pg_proc p ON p.oid = t.tgfoid LEFT JOIN pg_constraint k ON k.oid = t.tgconstraint "
         # The tgtype flag 4 means INSERT (src/include/catalog/pg_trigger.h).

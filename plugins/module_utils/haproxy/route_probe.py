@@ -14,8 +14,9 @@ from typing import Any
 
 from ..postgresql.reader import find_driver
 
-WHO = "SELECT host(inet_server_addr()), pg_is_in_recovery()"
-SHOW = "SELECT name, current_setting(name) FROM unnest(%s::text[]) AS name"
+# Names are qualified, because sql.session_options would hide the settings that SHOW is meant to read.
+WHO = "SELECT pg_catalog.host(pg_catalog.inet_server_addr()), pg_catalog.pg_is_in_recovery()"
+SHOW = "SELECT name, pg_catalog.current_setting(name) FROM pg_catalog.unnest(%s::pg_catalog.text[]) AS name"
 
 ARGUMENTS: dict[str, Any] = {
     # Load balancer and PostgreSQL addresses by host name, and ports by purpose.

@@ -9,6 +9,8 @@ import struct
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
+from ..postgresql import limited
+from ..postgresql.sql import literal
 from ..refusal import Refusal
 
 # Stored in the data directory so that replicas and backups inherit it. clone.yml replaces only data that has this marker.
@@ -33,11 +35,11 @@ UNMASKED_FILES = ("pg_stat/pg_stat_statements.stat", "pg_stat_tmp/pgss_query_tex
 EXTENSIONS = """
 SELECT coalesce(json_agg(json_build_array(extname, extnamespace::regnamespace, name IS NOT NULL)), '[]')
 FROM pg_catalog.pg_extension LEFT JOIN pg_catalog.pg_available_extensions ON name = extname"""
-# By extension.
+# The table and the assignment, by extension.
 DISABLE_JOBS = {
-    "pg_cron": "UPDATE cron.job SET active = false",
-    "pg_partman": "UPDATE {schema}.part_config SET automatic_maintenance = 'off'",
-    "pgagent": "UPDATE pgagent.pga_job SET jobenabled = false",
+    "pg_cron": ("cron.job", "active = false"),
+    "pg_partman": ("{schema}.part_config", "automatic_maintenance = 'off'"),
+    "pgagent": ("pgagent.pga_job", "jobenabled = false"),
 }
 # PG_CONTROL_MAX_SAFE_SIZE in pg_control.h, and the reflected polynomial of CRC-32C (RFC 3720, section 12.1).
 _CONTROL_BYTES, _CASTAGNOLI, _ONES = 512, 0x82F63B78, 0xFFFFFFFF
@@ -45,7 +47,10 @@ _CONTROL_BYTES, _CASTAGNOLI, _ONES = 512, 0x82F63B78, 0xFFFFFFFF
 
 @dataclass(frozen=True)
 class Clone:
-    """Clone options. source is the source stanza. Each sql entry has a database and a query. spool_dir is pgBackRest's spool-path."""
+    """Clone options. source is the source stanza. Each sql entry has a database, a query and optionally a role.
+
+    spool_dir is pgBackRest's spool-path.
+    """
 
     source: str
     sql: Sequence[Mapping[str, str]]
@@ -55,6 +60,14 @@ class Clone:
     def request(self) -> dict[str, str]:
         """Extra restore request fields. They keep a run with different SQL from resuming one that has already masked the data."""
         return {"source": self.source, "sql": hashlib.sha256(json.dumps(self.sql, sort_keys=True).encode()).hexdigest()}
+
+
+def disable_jobs(extension: str, schema: str) -> str:
+    """Return SQL that disables the jobs of an extension in DISABLE_JOBS. An application may own the table or have a trigger on it."""
+    table, assignment = (text.format(schema=schema) for text in DISABLE_JOBS[extension])
+    owner = f"(SELECT pg_get_userbyid(relowner) FROM pg_class WHERE oid = {literal(table)}::regclass)"
+    update = limited.restricted(f"UPDATE {table} SET {assignment}", owner)
+    return f"SET session_replication_role = replica; DO {literal(f'BEGIN {update} END')}"
 
 
 def with_identifier(control: bytes, system_identifier: int) -> bytes:

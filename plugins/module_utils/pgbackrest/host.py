@@ -20,7 +20,8 @@ from typing import TYPE_CHECKING
 
 from ..files.content import make_folders, read_text, replace_file
 from ..files.rights import rights_of_user
-from ..postgresql import scram
+from ..own_users import LIMITED
+from ..postgresql import limited, scram
 from ..postgresql.sql import PSQL_OPTIONS, conninfo, identifier, literal
 from ..progress.note import Note
 from ..progress.program import follow
@@ -51,6 +52,8 @@ _REPLAYED = (
 _AS_USER = ("setpriv", f"--reuid={USER}", f"--regid={USER}", "--init-groups", "--pdeathsig=KILL", "--")
 _ARCHIVING = re.compile(r"^\s*(archive_(?:mode|command|library))\b.*\n?", re.MULTILINE | re.IGNORECASE)
 _RECOVERY = re.compile(r"^(?:restore_command|recovery_target\w*) =.*\n?", re.MULTILINE)
+# VACUUM only warns about a table that the role does not own, which would keep its unmasked rows.
+_SKIPPED = r'WARNING: +(skipping|permission denied to vacuum) "(?!pg_)'
 _POSITION = "SELECT pg_walfile_name(pg_current_wal_lsn()), pg_current_wal_lsn() - '0/0'"
 # The state in which site.yml leaves the user of a removed application.
 _RETIRED_ROLES = (
@@ -109,11 +112,14 @@ class Settings:
         return self.clone.source if self.clone else self.stanza
 
 
-def run(*command: str, given: str | None = None, environment: Mapping[str, str] | None = None) -> str:
-    """Run a command as postgres and return its output. The command is killed if this process exits. Raises Refusal."""
+def run(*command: str, given: str | None = None, environment: Mapping[str, str] | None = None, fatal: str = "") -> str:
+    """Run a command as postgres and return its output. The command is killed if this process exits.
+
+    Raises Refusal if it fails, or if its error output matches the pattern `fatal`.
+    """
     variables = {**os.environ, "LC_ALL": "C.UTF-8", "PGCONNECT_TIMEOUT": "10", **(environment or {})}
     done = finished([*_AS_USER, *command], given, cwd="/", env=variables)
-    if done.returncode:
+    if done.returncode or (fatal and re.search(fatal, done.stderr)):
         raise Refusal(f"{os.path.basename(command[0])} failed: {(done.stderr.strip() or done.stdout.strip())[-1000:]}")
     return done.stdout
 
@@ -128,6 +134,17 @@ class Server:
         """Return the unaligned output of a psql script. Raises Refusal."""
         options = [*PSQL_OPTIONS, f"--host={self._socket_dir}", f"--port={self._settings.port}"]
         return run(f"{self._settings.bin_dir}/psql", *options, f"--dbname={conninfo(database)}", given=sql).strip()
+
+    def run_as_application(self, sql: str, database: str, role: str) -> None:
+        """Run an operator's script with the database's search_path, as `role` or else as the database's owner. Raises Refusal."""
+        scope = limited.Scope(privileges=() if role else limited.WRITE, role=role)
+        with limited.login(self.query, database, scope) as password:
+            options = [*PSQL_OPTIONS, f"--host={self._socket_dir}", f"--port={self._settings.port}"]
+            options += [
+                f"--username={LIMITED if password else USER}",
+                f"--dbname={conninfo(database, search_path=None)}",
+            ]
+            run(f"{self._settings.bin_dir}/psql", *options, given=sql, fatal=_SKIPPED)
 
     def pg_ctl(self, *arguments: str, environment: Mapping[str, str] | None = None) -> None:
         """Run pg_ctl with additional environment variables. Raises Refusal."""
@@ -242,7 +259,7 @@ class Trial:
         os.chown(self._directory, account.pw_uid, account.pw_gid, follow_symlinks=False)
         with rights_of_user(USER):
             replace_file(self._log, "", mode=0o600)
-            replace_file(f"{self._directory}/pg_hba.conf", f"local all {USER} trust\n", mode=0o600)
+            replace_file(f"{self._directory}/pg_hba.conf", f"local all {USER},{LIMITED} trust\n", mode=0o600)
             replace_file(f"{self._directory}/pg_ident.conf", "", mode=0o600)
 
     def verify(self, state: State) -> None:
@@ -338,7 +355,7 @@ class Trial:
         failures = []
         for probe in self._settings.probes:
             try:
-                answer = self._server.query(probe["query"], probe["database"])
+                answer = self._server.query(limited.read_only(probe["query"]), probe["database"])
             except Refusal as error:
                 answer = str(error)
             if answer != "t":
@@ -409,16 +426,17 @@ def _detach(server: Server, options: Clone) -> None:
                     "Declare it in patroni_databases and rerun clone.yml",
                 )
             if extension in clone.DISABLE_JOBS:
-                query(clone.SESSION + clone.DISABLE_JOBS[extension].format(schema=schema), database)
+                query(clone.SESSION + clone.disable_jobs(extension, schema), database)
     for index, script in enumerate(options.sql):
         try:
             with Note(f"Running clone_sql[{index}] in {script['database']}"):
                 # The details of an error can quote unmasked rows.
-                query(f"\\set VERBOSITY terse\n{clone.SESSION}{script['query']}\n;\nCOMMIT", script["database"])
+                sql = f"\\set VERBOSITY terse\n{clone.SESSION}{script['query']}\n;\nCOMMIT"
+                server.run_as_application(sql, script["database"], script.get("role") or "")
         except Refusal as error:
             raise Refusal(
                 f"clone_sql[{index}] failed, so connections to the clone remain blocked: {error}",
-                "Fix the SQL and rerun clone.yml, or roll back with restore_postgresql.yml -e restore_action=rollback",
+                "Fix the SQL or its role and rerun clone.yml, or roll back with restore_postgresql.yml -e restore_action=rollback",
             ) from error
     # A script can connect to any database.
     for database in json.loads(listed) if options.sql else ():

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
+from . import limited
 from .sql import identifier, literal
 
 # Privileges by object type and access level. Each level includes the preceding ones.
@@ -48,7 +49,7 @@ def statements(access: Mapping[str, Any], owner: str, tables: str = "") -> list[
         found.append(f"GRANT USAGE ON SCHEMA {schema} TO {_names(people)}")
     found += _grants(access, schema, master)
     if tables:
-        found.append(_tables(access["schema"], master, tables))
+        found.append(_tables(access["schema"], access.get("owner") or owner, tables))
     found += [
         _parameters(access["schema"], table, requested) for table, requested in (access.get("tables") or {}).items()
     ]
@@ -86,15 +87,12 @@ def _grants(access: Mapping[str, Any], schema: str, owner: str) -> Iterator[str]
 
 def _tables(schema: str, owner: str, sql: str) -> str:
     """Return a DO block that creates the tables as their owner, unless the schema already contains tables."""
-    return f"""DO $holdfast$ BEGIN
+    body = f"""BEGIN
         IF NOT EXISTS (SELECT FROM pg_catalog.pg_tables WHERE schemaname = {literal(schema)}) THEN
-          SET ROLE {owner};
-          PERFORM set_config('search_path', {literal(identifier(schema))}, false);
-          EXECUTE {literal(sql)};
-          RESET ROLE;
-          RESET search_path;
+          {limited.restricted(sql, literal(owner), identifier(schema))}
         END IF;
-      END $holdfast$"""
+      END"""
+    return f"DO {literal(body)}"
 
 
 def _parameters(schema: str, table: str, requested: Mapping[str, Any]) -> str:

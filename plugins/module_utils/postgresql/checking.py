@@ -10,6 +10,7 @@ from ..findings import to_dict, worst
 from ..patroni.rest import Client, PatroniError
 from .reader import Target, read_servers
 from .replication import Declared, Limits, check, find_primary, patroni_silent, summarize
+from .sql import session_options
 from .state import mark_stalled, patroni_from_rest, waits_for_replay
 
 # Each threshold has two options, NAME_warning and NAME_critical.
@@ -131,7 +132,7 @@ def access_of(params):
         "sslcert": params["client_cert"],
         "sslkey": params["client_cert"],
         "connect_timeout": params["timeout"],
-        "options": f"-c statement_timeout={params['timeout'] * 1000}",
+        "options": session_options(statement_timeout=f"{params['timeout']}s"),
         "application_name": "postgresql_replication_check",
     }
     return {name: value for name, value in access.items() if value is not None}

@@ -10,6 +10,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from .reader import Target
+from .sql import session_options
 
 QUERY = """
 SELECT host(client_addr), sum(backup_streamed)::bigint, coalesce(sum(backup_total), 0)::bigint
@@ -25,7 +26,7 @@ def read(driver: Any, access: Mapping[str, Any], source: Target) -> dict[str, tu
     driver comes from reader.find_driver. access contains libpq connection parameters other than host and port.
     """
     try:
-        connection = driver.connect(host=source.host, port=source.port, **access)
+        connection = driver.connect(host=source.host, port=source.port, options=session_options(), **access)
         try:
             with connection.cursor() as cursor:
                 cursor.execute(QUERY)

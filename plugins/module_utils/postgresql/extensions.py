@@ -68,10 +68,26 @@ CATALOG: Mapping[str, Extension] = {
     "pg_repack": Extension(["postgresql-VERSION-repack"], stateless=True),
 }
 INSTALLED = """
-SELECT extname, extversion, default_version, CASE WHEN extversion <> default_version THEN EXISTS (
+SELECT extname, extnamespace::regnamespace::text AS schema, extversion, default_version,
+  CASE WHEN extversion <> default_version THEN EXISTS (
   SELECT FROM pg_extension_update_paths(extname) WHERE source = extversion AND target = default_version AND path IS NOT NULL)
   END AS has_path
 FROM pg_extension LEFT JOIN pg_available_extensions ON name = extname"""
+# An extension's script runs as the superuser with its schema on the search_path, where an application's overload can be a better match
+# than the intended function. Trusted extensions are written to withstand that ("Security Considerations for Extensions" in the manual).
+# The parameters are the name of the extension and its schema in CATALOG.
+OVERLOADS = """
+WITH routines AS (
+  SELECT oid::regprocedure::text AS signature, proname AS name, pronamespace AS namespace, proowner AS owner FROM pg_proc
+  UNION ALL SELECT oid::regoperator::text, oprname, oprnamespace, oprowner FROM pg_operator
+), superusers AS (SELECT oid FROM pg_roles WHERE rolsuper)
+SELECT signature FROM pg_available_extensions a JOIN pg_available_extension_versions v ON (v.name, version) = (a.name, default_version)
+  LEFT JOIN pg_extension ON extname = a.name, routines r JOIN pg_namespace n ON n.oid = namespace
+WHERE a.name = %s AND NOT trusted AND (n.oid = extnamespace OR nspname = coalesce(v.schema, nullif(%s, ''), 'public')
+    OR n.oid IN (SELECT extnamespace FROM pg_extension WHERE extname = ANY (requires))
+    OR nspname = 'public' AND requires IS NOT NULL)
+  AND owner NOT IN (TABLE superusers) AND r.name IN (SELECT name FROM routines WHERE owner IN (TABLE superusers))
+ORDER BY 1"""
 
 
 def waits_for_restart(name: str, not_loaded: Collection[str]) -> bool:
@@ -94,7 +110,7 @@ def changes(database: Entry, installed: Sequence[Entry], not_loaded: Collection[
         elif row["has_path"]:
             yield Change(f"update {subject} to {row['default_version']}", f"ALTER EXTENSION {quoted} UPDATE")
         elif row["has_path"] is False and extension.stateless:
-            sql = f"DROP EXTENSION {quoted}; CREATE EXTENSION {quoted}"
+            sql = f"DROP EXTENSION {quoted}; CREATE EXTENSION {quoted} SCHEMA {row['schema']}"
             yield Change(f"update {subject} to {row['default_version']}", sql)
 
 
@@ -111,10 +127,9 @@ def without_update(database: Entry, installed: Sequence[Entry]) -> Iterator[str]
 
 
 def _creation(quoted: str, extension: Extension, owner: str | None) -> Iterator[str]:
-    if extension.schema:
-        yield f"CREATE SCHEMA IF NOT EXISTS {extension.schema}"
-    schema = f" SCHEMA {extension.schema}" if extension.schema else ""
-    # An earlier extension's CASCADE may have created it.
-    yield f"CREATE EXTENSION IF NOT EXISTS {quoted}{schema} CASCADE"
+    schema = extension.schema or "public"
+    yield f"CREATE SCHEMA IF NOT EXISTS {schema}"
+    # An earlier extension's CASCADE may have created it. With CASCADE, a schema in the control file takes precedence.
+    yield f"CREATE EXTENSION IF NOT EXISTS {quoted} SCHEMA {schema} CASCADE"
     if owner:
         yield from (f"GRANT {privilege} TO {identifier(owner)}" for privilege in extension.privileges)

@@ -18,6 +18,7 @@ from typing import Any, TypeAlias
 from ..refusal import Refusal
 from . import reader
 from .reader import CONNECT_SECONDS, find_driver
+from .sql import session_options
 
 # Locks by database. Each lock is one 64-bit key or two 32-bit keys.
 Locks: TypeAlias = Mapping[str, Sequence[Sequence[int]]]
@@ -74,8 +75,7 @@ def delay(socket_dir: str, port: int, locks: Locks, seconds: float, patience: fl
     driver = find_driver()
 
     def connect(database: str) -> Any:
-        # This is a superuser session, so do not trust the search_path set by the database owner.
-        options = "-c search_path=pg_catalog -c statement_timeout=0 -c client_connection_check_interval=0"
+        options = session_options(client_connection_check_interval="0")
         return reader.connect(socket_dir, port, database=database, application_name=APPLICATION, options=options)
 
     for database, keys in locks.items():

@@ -16,6 +16,7 @@ from typing import Any
 from ..refusal import Refusal
 from .settings import ESSENTIAL_LIBRARIES, Setting, from_rows
 from .settings import QUERY as SETTINGS_QUERY
+from .sql import session_options
 from .state import Server, server_from_row
 
 # Use static imports, because host agents are bundled by following import statements.
@@ -119,12 +120,21 @@ def find_driver() -> Any:
 
 
 def connect(host: str, port: int, user: str = "postgres", database: str = "postgres", **parameters: Any) -> Any:
-    """Open an autocommit connection, passing extra parameters to libpq. Raises Refusal and driver errors."""
+    """Open an autocommit connection, passing extra parameters to libpq. Raises Refusal and driver errors.
+
+    `options` must come from sql.session_options.
+    """
+    parameters = {"options": session_options(), **parameters}
     connection = find_driver().connect(
         host=host, port=port, user=user, dbname=database, connect_timeout=CONNECT_SECONDS, **parameters
     )
     connection.autocommit = True
     return connection
+
+
+def connect_pool(host: str, port: int, user: str, database: str, **parameters: Any) -> Any:
+    """Connect to PgBouncer, which rejects startup options and never admits a superuser. See connect."""
+    return connect(host, port, user, database, options=None, **parameters)
 
 
 def login(params: Mapping[str, Any], database: str = "postgres", **parameters: Any) -> Any:
@@ -179,7 +189,7 @@ def read_servers(targets: Iterable[Target], access: Mapping[str, Any], driver: A
 
 def _read(target: Target, access: Mapping[str, Any], driver: Any) -> Server:
     try:
-        connection = driver.connect(host=target.host, port=target.port, **access)
+        connection = driver.connect(host=target.host, port=target.port, **{"options": session_options(), **access})
     except driver.Error as error:
         return Server(target.name, target.address, error=one_line(error))
     try:

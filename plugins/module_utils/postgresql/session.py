@@ -10,12 +10,14 @@ from typing import Any
 from ..refusal import Refusal
 from .objects import Change
 from .reader import find_driver, login
+from .sql import session_options
 
 LOGIN: dict[str, Any] = {
     "login_unix_socket": {"type": "path", "default": "/var/run/postgresql"},
     "login_port": {"type": "int", "default": 5432},
     "login_user": {"type": "str", "default": "postgres"},
 }
+TRANSACTION_TIMEOUT_SINCE = 170000
 # An interrupted DROP DATABASE leaves datconnlimit set to -2.
 DATABASES = "SELECT datname FROM pg_catalog.pg_database WHERE datallowconn AND datconnlimit <> -2 ORDER BY 1"
 
@@ -70,11 +72,12 @@ class Session:
 def connect(
     params: Mapping[str, Any], database: str, changes: list[str], check_mode: bool = False
 ) -> Iterator[Session]:
-    """Yield a session unaffected by an application database's timeouts and defaults. See reader.login for params."""
+    """Yield a session unaffected by an application database's settings. See reader.login for params."""
     # A slow ALTER ROLE would otherwise be logged with its verifier.
-    options = (
-        "-c statement_timeout=0 -c default_transaction_read_only=off -c role=none -c log_min_duration_statement=-1"
-    )
-    connection = login(params, database, options=options)
+    connection = login(params, database, options=session_options(log_min_duration_statement="-1"))
     with contextlib.closing(connection):
-        yield Session(connection, check_mode, changes)
+        session = Session(connection, check_mode, changes)
+        if connection.info.server_version >= TRANSACTION_TIMEOUT_SINCE:
+            # Unlike a query, SET does not load TimescaleDB, which would prevent its update.
+            session.query("SET transaction_timeout = 0")
+        yield session

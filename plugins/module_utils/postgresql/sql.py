@@ -1,10 +1,47 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Quoting helpers for SQL and libpq. No I/O."""
+"""Quoting helpers for SQL and libpq, and the settings with which every session starts. No I/O."""
 
 from __future__ import annotations
 
+import re
+
 # With these options psql prints only the rows, unaligned, and fails at the first error.
 PSQL_OPTIONS = ("--no-psqlrc", "--no-align", "--tuples-only", "--quiet", "--set=ON_ERROR_STOP=1")
+# The owner of a database can set these with ALTER DATABASE, but the client's startup options take precedence (PostgreSQL manual,
+# "Parameter Interaction via SQL"). transaction_timeout is missing because PostgreSQL 15 and 16 would reject the connection.
+SESSION_SETTINGS = {
+    # Which code runs, and as whom. Unless it is listed, pg_temp is searched first.
+    "search_path": "pg_catalog,pg_temp",
+    "role": "none",
+    "row_security": "off",
+    "local_preload_libraries": "",
+    # How statements are parsed. `literal` depends on the first two.
+    "standard_conforming_strings": "on",
+    "client_encoding": "UTF8",
+    "array_nulls": "on",
+    "transform_null_equals": "off",
+    # How results are printed.
+    "datestyle": "ISO",
+    "intervalstyle": "postgres",
+    "bytea_output": "hex",
+    "extra_float_digits": "1",
+    "quote_all_identifiers": "off",
+    "client_min_messages": "notice",
+    # Whether statements succeed. A replica rejects serializable transactions.
+    "default_transaction_read_only": "off",
+    "default_transaction_isolation": "read committed",
+    "exit_on_error": "off",
+    "statement_timeout": "0",
+    "lock_timeout": "0",
+    "idle_session_timeout": "0",
+    "idle_in_transaction_session_timeout": "0",
+}
+# Replaces pg_settings where the server's configuration is wanted, part of which SESSION_SETTINGS hides.
+CONFIGURED_SETTINGS = """(
+  SELECT name, context, coalesce(f.setting, current_setting(name)) AS value, coalesce(f.sourcefile, s.sourcefile) AS sourcefile,
+         CASE WHEN f.setting IS NULL THEN source ELSE 'configuration file' END AS source
+  FROM pg_settings s LEFT JOIN (SELECT lower(name), setting, sourcefile FROM pg_file_settings WHERE applied) f
+    ON source = 'client' AND f.lower = lower(name)) AS configured"""
 
 
 def identifier(name: str) -> str:
@@ -28,8 +65,18 @@ def literal(text: str) -> str:
     return "'" + text.replace("'", "''") + "'"
 
 
-def conninfo(database: str) -> str:
-    """Return a libpq connection string with an escaped database name and keepalives that detect a dead host within 30 seconds."""
-    escaped = database.replace("\\", "\\\\").replace("'", "\\'")
+def session_options(**settings: str | None) -> str:
+    """Return libpq's `options` for SESSION_SETTINGS and the given changes. None leaves a setting to the server and the database."""
+    chosen = {name: value for name, value in {**SESSION_SETTINGS, **settings}.items() if value is not None}
+    return " ".join(f"-c {name}=" + re.sub(r"([\\\s])", r"\\\1", value) for name, value in chosen.items())
+
+
+def conninfo(database: str, **settings: str | None) -> str:
+    """Return the connection string that every client program needs, with session_options(**settings).
+
+    A bare database name is not safe, because libpq expands one that looks like a connection string. The keepalives detect a dead host
+    within 30 seconds. pg_dump needs client_encoding=None, which keeps the data in the database's encoding.
+    """
+    name, options = (re.sub(r"([\\'])", r"\\\1", text) for text in (database, session_options(**settings)))
     # libpq has no environment variables for the keepalive settings.
-    return f"dbname='{escaped}' keepalives_idle=10 keepalives_interval=5 keepalives_count=3"
+    return f"dbname='{name}' options='{options}' keepalives_idle=10 keepalives_interval=5 keepalives_count=3"

@@ -7,8 +7,10 @@ import re
 from collections.abc import Collection, Mapping
 
 from ...module_utils.apt.versions import is_at_least
+from ...module_utils.own_users import LIMITED
 from ...module_utils.patroni.cluster import REPORTING_TAGS
 from ...module_utils.postgresql import defaults
+from ...module_utils.postgresql.sql import session_options
 from ...module_utils.refusal import Refusal
 from ..applications.pool_names import READ_ONLY_SUFFIX, SESSION_SUFFIX
 from ..urls import uri_host, url
@@ -358,7 +360,7 @@ def _hba(cluster: Cluster, host: Host, strict: bool) -> list[str]:
     applications = [*_networks(cluster, host, "balancer"), *host["patroni_application_networks"]]
     named, sites = "verify-full" if strict else "verify-ca", host["patroni_replication_networks"]
     # If the collection's exporters are disabled, `monitor` may be an unrelated user.
-    reserved = ["postgres", "replicator", "rewinder", "dumper", "restorer", *only(host.monitored, "monitor")]
+    reserved = ["postgres", "replicator", "rewinder", "dumper", "restorer", LIMITED, *only(host.monitored, "monitor")]
     return [
         *only(host.monitored, "local all monitor peer map=holdfast"),
         "local all postgres peer map=holdfast",
@@ -371,6 +373,7 @@ def _hba(cluster: Cluster, host: Host, strict: bool) -> list[str]:
         *allow("postgres", "rewinder", sites, "verify-ca"),
         *allow("all", "dumper", backups, named),
         *allow("all", "restorer", backups, "verify-ca"),
+        *allow("all", LIMITED, backups, "verify-ca"),
         f"host all {','.join(reserved)} all reject",
         "host replication all all reject",
         *host["patroni_hba"],
@@ -466,6 +469,9 @@ def _objects(cluster: Cluster, host: Host) -> Plan:
         "role_settings": role_settings,
         "setting_names": [[one.database, one.role, one.name] for one in defaults.requested(databases, role_settings)],
         "locked_users": [user["name"] for user in users if "NOLOGIN" in map(str.upper, user.get("flags") or ())],
+        "connect_params": {"options": session_options()},
+        # systemd would interpret the backslash that escapes the space in the isolation level.
+        "exporter_options": session_options(**MONITOR_SETTINGS, default_transaction_isolation=None),
         "pools": {
             "hosts": {
                 name: one

@@ -40,6 +40,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.re
     find_driver,
     read_servers,
 )
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import session_options
 from ansible_collections.holdfast.persistence.plugins.module_utils.progress import note
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 from ansible_collections.holdfast.persistence.plugins.module_utils.running import run
@@ -239,7 +240,7 @@ class Readers:
             "dbname": "postgres",
             "connect_timeout": int(ASK_SECONDS),
             "application_name": "holdfast-metrics",
-            "options": "-c statement_timeout=5s -c lock_timeout=1s -c default_transaction_read_only=on",
+            "options": session_options(statement_timeout="5s", lock_timeout="1s", default_transaction_read_only="on"),
         }
         return read_servers(
             [Target(self._settings["host"], desired["socket"], desired["port"])], access, find_driver()

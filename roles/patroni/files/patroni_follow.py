@@ -27,6 +27,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.follo
     passfile_of,
     pointed_at,
 )
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import session_options
 from ansible_collections.holdfast.persistence.plugins.module_utils.programs.attempts import repeated
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
@@ -42,8 +43,9 @@ OWN_WAY = ("replicatefrom", "nostream")
 @contextmanager
 def session(server: Mapping[str, Any]) -> Iterator[Any]:
     """Yield an autocommit cursor for the local server. Raises Refusal."""
+    login = {**server, "user": "postgres", "dbname": "postgres"}
     try:
-        with closing(psycopg2.connect(**server, user="postgres", dbname="postgres", connect_timeout=2)) as connection:
+        with closing(psycopg2.connect(**login, connect_timeout=2, options=session_options())) as connection:
             connection.autocommit = True
             yield connection.cursor()
     except psycopg2.Error as error:

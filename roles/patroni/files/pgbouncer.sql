@@ -9,7 +9,7 @@ DECLARE
     FROM pg_catalog.pg_authid
     WHERE rolname = $1
       AND rolcanlogin AND NOT rolsuper AND NOT rolreplication
-      AND rolname NOT IN ('dumper', 'pgbouncer', 'restorer', 'rewinder')
+      AND rolname NOT IN ('dumper', 'holdfast_limited', 'pgbouncer', 'restorer', 'rewinder')
       AND rolpassword IS NOT NULL
       AND (rolvaliduntil IS NULL OR rolvaliduntil > pg_catalog.now())
   $body$;

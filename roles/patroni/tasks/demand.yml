@@ -8,6 +8,7 @@
     login_port: "{{ cluster_plan.ports.postgresql }}"
     login_user: postgres
     login_db: postgres
+    connect_params: "{{ cluster_plan.patroni.connect_params }}"
     # Returns a row once Patroni has loaded the new configuration and, on a replica, replication no longer uses the server certificate.
     query: >-
       SELECT 1 AS ready WHERE current_setting('ssl_ca_file') = '{{ cluster_plan.tls_dir }}/both-ca.crt'

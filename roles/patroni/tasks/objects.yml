@@ -31,7 +31,7 @@
         state: "{{ lookup('ansible.builtin.file', 'renew-pools-state.sql') }}"
       - name: the pg_stat_statements extension
         databases: "{{ ['postgres'] if cluster_plan.patroni.query_statistics else [] }}"
-        sql: CREATE EXTENSION IF NOT EXISTS pg_stat_statements; ALTER EXTENSION pg_stat_statements UPDATE
+        sql: CREATE EXTENSION IF NOT EXISTS pg_stat_statements SCHEMA public; ALTER EXTENSION pg_stat_statements UPDATE
         state: SELECT extversion FROM pg_catalog.pg_extension WHERE extname = 'pg_stat_statements'
     preload_libraries: "{{ cluster_plan.patroni.dynamic.postgresql.parameters.shared_preload_libraries | default('', true) }}"
     reserved_names: "{{ cluster_plan.patroni.pool_aliases }}"

@@ -27,6 +27,7 @@
     login_port: "{{ cluster_plan.ports.postgresql }}"
     login_user: postgres
     login_db: postgres
+    connect_params: "{{ cluster_plan.patroni.connect_params }}"
     query: SELECT slot_name FROM pg_replication_slots WHERE slot_name = %s
     positional_args:
       - "{{ remove_node_host | lower | regex_replace('[^a-z0-9_]', '_') }}"

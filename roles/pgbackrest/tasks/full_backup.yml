@@ -8,6 +8,7 @@
     login_port: "{{ cluster_plan.ports.postgresql }}"
     login_user: postgres
     login_db: postgres
+    connect_params: "{{ cluster_plan.patroni.connect_params }}"
     query: SELECT pg_is_in_recovery() AS replica
   register: __pgbackrest_role
   when: "'postgresql' in group_names and cluster_plan.pgbackrest.own_repositories | length > 0"

@@ -22,6 +22,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.con
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.local import connect as connect_console
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.renew import renew
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.defaults import QUERY, affected, parse
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import session_options
 from ansible_collections.holdfast.persistence.plugins.module_utils.programs.attempts import repeated
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
@@ -45,6 +46,7 @@ def connect(settings: Mapping[str, Any]) -> Any:
         host="127.0.0.1", port=settings["port"], dbname="postgres", user="pgbouncer", password=password,
         connect_timeout=CONNECT_SECONDS, application_name="pgbouncer-renew", sslmode="verify-full",
         sslrootcert=settings["ca_cert"], sslcert=settings["client_cert"], sslkey=settings["client_cert"],
+        options=session_options(),
     )  # fmt: skip
     connection.autocommit = True
     return connection

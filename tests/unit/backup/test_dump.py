@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import dump
 
 TOC = """;
@@ -55,6 +56,12 @@ def test_roles_are_made_where_they_lack_and_the_clusters_own_are_left_alone():
     assert not [line for line in statements if "postgres" in line or "dumper" in line or "TABLESPACE" in line]
 
 
+@pytest.mark.parametrize("value", ["first line\nCREATE ROLE second_line;\n", "access GRANTED BY someone"])
+def test_value_of_a_role_setting_is_restored_unchanged(value):
+    statement = f"ALTER ROLE clerk SET \"shop.note\" TO '{value}';"
+    assert dump.role_statements(f"-- A comment\n{statement}\n", {"clerk"}) == ([statement], [])
+
+
 def test_a_database_is_made_like_the_one_that_was_dumped():
     properties = {
         "owner": "clerk",
@@ -77,7 +84,7 @@ def test_settings_and_rights_of_a_database_come_back():
     }
     assert dump.property_statements("a", properties) == [
         'ALTER DATABASE "a" SET "work_mem" TO \'8MB\'',
-        'ALTER DATABASE "a" SET "search_path" TO "$user", sales',
+        """ALTER DATABASE "a" SET "search_path" TO '$user', 'sales'""",
         'REVOKE ALL ON DATABASE "a" FROM PUBLIC',
         'GRANT CONNECT ON DATABASE "a" TO PUBLIC',
         'GRANT CREATE ON DATABASE "a" TO "clerk" WITH GRANT OPTION',

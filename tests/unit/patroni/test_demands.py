@@ -44,7 +44,10 @@ def test_member_presents_credentials_before_it_requires_them(
         "rewinder.pem",
     ]
     # `monitor` is a common name for the user of another exporter, which keeps working until the collection's is enabled.
-    assert "host all postgres,replicator,rewinder,dumper,restorer all reject" in config["postgresql"]["pg_hba"]
+    assert (
+        "host all postgres,replicator,rewinder,dumper,restorer,holdfast_limited all reject"
+        in config["postgresql"]["pg_hba"]
+    )
     assert config["restapi"]["keyfile_password"] == "unused-digest"
 
 

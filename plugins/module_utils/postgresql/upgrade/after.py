@@ -34,9 +34,7 @@ def first_statistics(server: Server, jobs: int, seconds: float) -> bool:
     if server.version >= CARRIES_STATISTICS or not seconds:
         return True
     try:
-        _vacuumdb(
-            server, jobs, "--analyze-only", seconds=seconds, environment={"PGOPTIONS": "-c default_statistics_target=1"}
-        )
+        _vacuumdb(server, jobs, "--analyze-only", seconds=seconds, default_statistics_target="1")
     except TooLong:
         return False
     return True
@@ -57,5 +55,7 @@ def old_extensions(server: Server) -> dict[str, list[str]]:
     return {database: names for database, names in found.items() if names}
 
 
-def _vacuumdb(server: Server, jobs: int, *options: str, **how: Any) -> None:
-    server.run("vacuumdb", *server.reach(), "--all", f"--jobs={jobs}", *options, **how)
+def _vacuumdb(server: Server, jobs: int, *options: str, seconds: float | None = None, **settings: str) -> None:
+    # With --all, the options of this connection also apply to the other databases.
+    reach = server.reach("postgres", "--maintenance-db", **settings)
+    server.run("vacuumdb", *reach, "--all", f"--jobs={jobs}", *options, seconds=seconds)

@@ -14,6 +14,7 @@ from typing import Any
 from ...files.rights import rights_of
 from ...refusal import Refusal
 from ..settings import library_names
+from ..sql import session_options
 from . import prerequisites, queries
 from .server import PORT, Server, empty_folder, make_cluster, upgrade_arguments
 
@@ -142,8 +143,10 @@ def run_upgrade(old: Server, new: Server, carried: Mapping[str, str], work: str,
     reported = os.path.join(work, "pg_upgrade.out")
     # pg_upgrade writes to its working directory, and server messages appear on its stderr.
     script = 'cd "$0" && exec "$@" >pg_upgrade.out 2>&1'
+    # pg_upgrade takes no connection string.
+    environment = {"PGOPTIONS": session_options(client_encoding=None)}
     try:
-        new.run("/bin/sh", "-c", script, work, program, *arguments, *options)
+        new.run("/bin/sh", "-c", script, work, program, *arguments, *options, environment=environment)
     except Refusal as error:
         with rights_of(work), open(reported, encoding="utf-8", errors="replace") as stream:
             said = prerequisites.refused(stream.read())

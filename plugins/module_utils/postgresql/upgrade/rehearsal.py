@@ -9,6 +9,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from ...refusal import Refusal
+from .. import limited
 from ..reader import essential_libraries
 from . import after, prerequisites, queries
 from .planning import run_upgrade
@@ -64,7 +65,9 @@ def rehearse(old: Server, new: Server, probes: Sequence[Mapping[str, str]], jobs
         after.sort_anew(server, moved, jobs)
         done = time.monotonic()
         failed = [
-            probe["query"] for probe in probes if server.ask(probe["query"], probe.get("database", "postgres")) != "t"
+            probe["query"]
+            for probe in probes
+            if server.ask(limited.read_only(probe["query"]), probe.get("database", "postgres")) != "t"
         ]
         if failed:
             raise Refusal(f"these probes did not return true after the upgrade: {'; '.join(failed)}")

@@ -14,7 +14,7 @@ from typing import Any
 from ...files.rights import rights_of
 from ...progress.command import run_program
 from ...refusal import Refusal
-from ..sql import PSQL_OPTIONS
+from ..sql import PSQL_OPTIONS, conninfo
 
 STOP_SECONDS = 300
 POLL_SECONDS = 0.1
@@ -75,15 +75,17 @@ class Server:
             return False
         return True
 
-    def reach(self, database: str = "") -> list[str]:
-        """Return the connection options for PostgreSQL client tools."""
-        named = [f"--dbname={database}"] if database else []
-        return [f"--host={self.socket_dir}", f"--port={self.port}", f"--username={self.user}", *named]
+    def reach(self, database: str = "postgres", option: str = "--dbname", **settings: str | None) -> list[str]:
+        """Return the connection options for PostgreSQL client tools. `option` names the database. See sql.conninfo for settings."""
+        named = f"{option}={conninfo(database, **settings)}"
+        return [f"--host={self.socket_dir}", f"--port={self.port}", f"--username={self.user}", named]
 
-    def ask(self, statement: str, database: str = "postgres", **how: Any) -> str:
-        """Run a statement and return its output. Keyword arguments are passed to run_program. Raises Refusal."""
-        what = f"a query in {database}"
-        return self.run("psql", *PSQL_OPTIONS, *self.reach(database), given=statement, what=what, **how).strip()
+    def ask(
+        self, statement: str, database: str = "postgres", seconds: float | None = None, **settings: str | None
+    ) -> str:
+        """Run a statement and return its output. Raises Refusal, or TooLong after `seconds`."""
+        options = [*PSQL_OPTIONS, *self.reach(database, "--dbname", **settings)]
+        return self.run("psql", *options, given=statement, what=f"a query in {database}", seconds=seconds).strip()
 
     def read(self, question: str, database: str = "postgres") -> Any:
         """Run a query from queries.py and parse its JSON result. Raises Refusal."""

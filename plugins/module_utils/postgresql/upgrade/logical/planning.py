@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import asdict, dataclass
 from typing import Any
@@ -49,7 +50,8 @@ class Plan:
 def make(old: Server, new: Server, accepted: Collection[str], jobs: int) -> Plan:
     """Plan the upgrade on the running primary, using a temporary cluster of the new version. Raises Refusal, OSError."""
     with tried(old, new) as trial:
-        means = old.read(queries.MEANS)
+        # The timeout of interest is the one that replication connections inherit.
+        means = json.loads(old.ask(queries.MEANS, statement_timeout=None))
         contents = {name: old.read(queries.CONTENTS, name) for name in old.read(of_server.DATABASES)}
         databases = sum(bool(needs.sent(found)) for found in contents.values())
         tables = settings.tables_at_once(databases, jobs, needs.free_senders(means))

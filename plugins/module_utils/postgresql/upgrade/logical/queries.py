@@ -6,6 +6,8 @@ Sources: PostgreSQL manual, versions 15 to 18, "Logical Replication" and "System
 
 from __future__ import annotations
 
+from ... import limited
+from ...sql import literal
 from ..steps import COPY
 
 # Relations created by initdb have lower OIDs (FirstNormalObjectId in access/transam.h).
@@ -148,6 +150,7 @@ PLAIN = (
 
 
 def digest_of(table: str, columns: list[str]) -> str:
-    """Return a query for a table's row count and order-independent checksum. Names must already be quoted."""
+    """Return a script for a table's row count and order-independent checksum. Names must already be quoted."""
     row = f"ROW({', '.join(columns)})::text" if columns else "''"
-    return f"{PLAIN}SELECT concat_ws(' ', count(*), sum(hashtextextended({row} COLLATE \"C\", 0))) FROM ONLY {table}"
+    query = f"SELECT concat_ws(' ', count(*), sum(hashtextextended({row} COLLATE \"C\", 0))) FROM ONLY {table}"
+    return PLAIN + limited.read_only(query, f"c.oid = {literal(table)}::regclass")

@@ -16,7 +16,7 @@ from ....files.rights import rights_of
 from ....refusal import Refusal
 from .. import prerequisites, steps
 from ..server import Server
-from . import contents, queries, settings
+from . import contents, queries
 
 # Errors reported for objects that already exist.
 _MADE = re.compile(r"already exists|multiple primary keys")
@@ -33,7 +33,7 @@ def carry_roles(old: Server, new: Server) -> None:
 
 def fingerprint(old: Server, database: str) -> str:
     """Return a fingerprint that changes if the schema is modified or a table is recreated. Raises Refusal."""
-    text = old.run("pg_dump", *old.reach(), _named(database), "--schema-only", "--create")
+    text = old.run("pg_dump", *old.reach(database), "--schema-only", "--create")
     return f"{contents.fingerprint(text, steps.COPY)} {old.ask(queries.TABLES, database)}"
 
 
@@ -45,8 +45,7 @@ class Schema:
         self._file = os.path.join(work, "schema.dump")
         old.run(
             "pg_dump",
-            *old.reach(),
-            _named(database),
+            *old.reach(database),
             "--schema-only",
             "--create",
             "--format=custom",
@@ -56,13 +55,13 @@ class Schema:
     def make_database(self) -> None:
         """Create the database and its tables, without indexes. Raises Refusal."""
         # Connections to other databases are short-lived at this point.
-        through = self._through("template1" if self._database != "template1" else "postgres")
+        through = self._new.reach("template1" if self._database != "template1" else "postgres")
         self._new.run("pg_restore", *through, "--exit-on-error", "--create", "--section=pre-data", self._file)
 
     def refused(self) -> list[str]:
         """Restore the full schema to a disposable server and return the errors. Raises Refusal."""
         template = self._database in ("postgres", "template1")
-        through = self._through(self._database if template else "postgres")
+        through = self._new.reach(self._database if template else "postgres")
         return prerequisites.said(
             self._new.hear("pg_restore", *through, *([] if template else ["--create"]), self._file)
         )
@@ -77,7 +76,7 @@ class Schema:
         if not lines:
             return
         reported = self._new.hear(
-            "pg_restore", *self._through(self._database), self._use(lines), f"--jobs={jobs}", self._file
+            "pg_restore", *self._new.reach(self._database), self._use(lines), f"--jobs={jobs}", self._file
         )
         if errors := [text for text in prerequisites.said(reported) if not _MADE.search(text)]:
             raise Refusal(
@@ -93,11 +92,3 @@ class Schema:
         with rights_of(self._work), open(path, "w", encoding="utf-8") as stream:
             stream.writelines(f"{line}\n" for line in lines)
         return f"--use-list={path}"
-
-    def _through(self, database: str) -> list[str]:
-        return [*self._new.reach(), _named(database)]
-
-
-def _named(database: str) -> str:
-    """Return the option for a database whose name may look like a connection string."""
-    return f"--dbname={settings.conninfo({'dbname': database})}"

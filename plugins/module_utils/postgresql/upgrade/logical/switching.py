@@ -144,7 +144,9 @@ class Switch:
 
         def take(database: str) -> None:
             ends = f"{proved.last[database]}\n{UNSUBSCRIBE}" if database in subscribed else ""
-            self._new.ask(f"BEGIN; {ends}\n{proved.values[database]}\nCOMMIT;", database, environment=QUIET)
+            self._new.ask(
+                f"BEGIN; {ends}\n{proved.values[database]}\nCOMMIT;", database, session_replication_role=QUIET
+            )
 
         with ThreadPoolExecutor() as workers:
             list(workers.map(take, proved.last))

@@ -20,12 +20,11 @@ from ..steps import COPY
 UNSUBSCRIBE = (
     f"ALTER SUBSCRIPTION {COPY} DISABLE; ALTER SUBSCRIPTION {COPY} SET (slot_name = NONE); DROP SUBSCRIPTION {COPY};"
 )
-# Suppress user-defined event triggers.
-QUIET = {"PGOPTIONS": "-c session_replication_role=replica"}
+# The session_replication_role that suppresses user-defined event triggers.
+QUIET = "replica"
 # Keep lock waits short, because clients queue behind a pending lock request.
 LOCK_SECONDS = 2
 ATTEMPTS = 30
-_SHORT = {"PGOPTIONS": f"{QUIET['PGOPTIONS']} -c lock_timeout={LOCK_SECONDS}s"}
 # Maps `relreplident` to SQL. `i` remains after the identity index is dropped, and then behaves like NOTHING.
 _IDENTITIES = {"d": "DEFAULT", "i": "NOTHING", "n": "NOTHING"}
 
@@ -99,7 +98,7 @@ class Traces:
         """Run DDL with a short lock timeout and retries to avoid blocking clients."""
         for attempt in range(ATTEMPTS):
             try:
-                self._old.ask(statement, database, environment=_SHORT)
+                self._old.ask(statement, database, session_replication_role=QUIET, lock_timeout=f"{LOCK_SECONDS}s")
                 return
             except Refusal as error:
                 if "lock timeout" not in str(error) or attempt == ATTEMPTS - 1:

@@ -1,0 +1,15 @@
+---
+security_fixes:
+  - >-
+    Privileged PostgreSQL sessions no longer use the ``search_path`` or other settings of an application's database. Its owner could have a
+    function run as ``postgres``, even by ``site.yml --check``.
+  - >-
+    Triggers, checks and index expressions no longer run as the superuser during event imports, probes, ``clone_sql``, a schema's ``sql`` file,
+    or when a logical restore loads rows. See "Application code" in ``docs/security.md`` for the remaining limits.
+  - >-
+    Database names, and the stored settings of databases and roles, can no longer change the connection or the SQL of a restore, an upgrade or
+    an adoption.
+breaking_changes:
+  - >-
+    ``clone_sql`` runs with the privileges of the database's owner unless the entry has a ``role``. Probes run read-only and without superuser
+    privileges. The user name ``holdfast_limited`` is reserved.

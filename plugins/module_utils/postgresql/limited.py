@@ -1,0 +1,190 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""Run SQL that touches an application's tables without the superuser's privileges. No I/O.
+
+Such SQL runs the application's triggers, views, defaults, checks and casts. Even planning a SELECT evaluates constant parts of index
+expressions. SET ROLE does not contain that code, because it can run RESET ROLE. These boundaries do (docs/security.md):
+
+- `read_only`: a SECURITY DEFINER function, which cannot change the role. The rollback discards whatever it leaves for later.
+- `restricted`: a security-restricted operation, which also cannot defer code or change settings (src/backend/utils/init/miscinit.c).
+- `login`: a session that has authenticated as a temporary role, for COPY, VACUUM and work that spans transactions.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import secrets
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
+
+from ..own_users import LIMITED
+from . import scram
+from .sql import identifier, literal
+
+READ = ("SELECT",)
+WRITE = ("SELECT", "INSERT", "UPDATE", "DELETE", "TRUNCATE")
+_RELATIONS = "pg_class c JOIN pg_namespace n ON n.oid = relnamespace AND nspname !~ '^(pg_|information_schema$)'"
+_DATABASE = "pg_database d WHERE datname = current_database()"
+# The path that a session would have if the collection did not override it.
+_SEARCH_PATH = f"""coalesce(
+  (SELECT substr(entry, length('search_path=') + 1) FROM pg_db_role_setting, unnest(setconfig) entry, {_DATABASE}
+   AND setdatabase = d.oid AND setrole = 0 AND entry ^@ 'search_path='),
+  (SELECT setting FROM pg_file_settings WHERE name = 'search_path' AND applied), '"$user", public')"""
+# The roles to drop, with the role that each belongs to and the databases that refer to it.
+_LEFTOVERS = f"""
+SELECT coalesce(json_agg(json_build_array(rolname,
+  (SELECT pg_get_userbyid(min(roleid)) FROM pg_auth_members WHERE member = r.oid),
+  ARRAY(SELECT DISTINCT coalesce(datname, current_database()) FROM pg_shdepend LEFT JOIN pg_database d ON d.oid = dbid
+        WHERE refclassid = 'pg_authid'::regclass AND refobjid = r.oid))), '[]')
+FROM pg_roles r WHERE rolname = {{name}}
+  OR rolname ^@ '{LIMITED}_' AND rolvaliduntil < now() AND NOT EXISTS (SELECT FROM pg_stat_activity WHERE usesysid = r.oid)"""
+
+
+@dataclass(frozen=True)
+class Scope:
+    """What a temporary role may do. It is a member of one application role, and bypasses row-level security.
+
+    relations: a condition on pg_class `c` and pg_namespace `n`, or empty for the whole database.
+    privileges: granted on those relations if the application role lacks them.
+    role: the application role. By default, it is derived from the relations.
+    skips_triggers: whether a session may set session_replication_role.
+    """
+
+    relations: str = ""
+    privileges: Sequence[str] = READ
+    role: str = ""
+    skips_triggers: bool = False
+
+    @property
+    def role_query(self) -> str:
+        """A query for the application role. It returns no row if only superusers can attach code to the relations."""
+        found = f"{_RELATIONS} AND ({self.relations or 'true'})"
+        candidates = [
+            f"SELECT relowner, 1 FROM {found}",
+            f"SELECT grantee, 0 FROM {found}, aclexplode(relacl) WHERE privilege_type = 'TRIGGER'",
+            f"SELECT CASE nspowner WHEN 'pg_database_owner'::regrole THEN datdba ELSE nspowner END, 0 FROM {found}, {_DATABASE}",
+        ]
+        if self.role:
+            candidates = [f"SELECT {literal(identifier(self.role))}::regrole, 0"]
+        elif not self.relations:
+            # The owner of a database comes first, because it may vacuum every table.
+            candidates.append(f"SELECT datdba, 'infinity'::float FROM {_DATABASE}")
+            candidates.append(f"SELECT refobjid, 0 FROM pg_shdepend, {_DATABASE} AND dbid = d.oid AND deptype = 'o'")
+        return (
+            f"SELECT rolname FROM ({' UNION ALL '.join(candidates)}) candidates (id, weight) JOIN pg_roles r ON r.oid = id "
+            "WHERE NOT rolsuper GROUP BY 1 ORDER BY sum(weight) DESC, 1 LIMIT 1"
+        )
+
+
+def unique_name() -> str:
+    """Return a name for a temporary role that may exist alongside others."""
+    return f"{LIMITED}_{secrets.token_hex(6)}"
+
+
+def _creation(name: str, scope: Scope, then: str) -> str:
+    """Return a statement that creates a temporary role and runs the PL/pgSQL in `then`, unless the scope has no application role."""
+    # Writing to an extension's tables could schedule a job for a superuser.
+    body = f"""DECLARE application name := ({scope.role_query}); missing record; BEGIN
+      IF application IS NULL THEN RETURN; END IF;
+      EXECUTE format('CREATE ROLE {name} BYPASSRLS IN ROLE %I', application);
+      FOR missing IN
+        SELECT c.oid::regclass AS relation, nspname, privilege
+        FROM {_RELATIONS} AND ({scope.relations or "true"}), unnest({literal("{" + ",".join(scope.privileges) + "}")}::text[]) privilege
+        WHERE CASE WHEN privilege = 'SELECT' THEN relkind IN ('r', 'p', 'S', 'v', 'm')
+          ELSE (relkind IN ('r', 'p') OR relkind = 'S' AND privilege = 'UPDATE')
+            AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = c.tableoid AND objid = c.oid AND deptype = 'e') END
+      LOOP
+        IF NOT has_schema_privilege('{name}', missing.nspname, 'USAGE') THEN
+          EXECUTE format('GRANT USAGE ON SCHEMA %I TO {name}', missing.nspname);
+        END IF;
+        IF NOT has_table_privilege('{name}', missing.relation, missing.privilege) THEN
+          EXECUTE format('GRANT %s ON %s TO {name}', missing.privilege, missing.relation);
+        END IF;
+      END LOOP;
+      {f"GRANT SET ON PARAMETER session_replication_role TO {name};" if scope.skips_triggers else ""}
+      {then}
+    END"""
+    # Dollar quoting would not be safe, because the application chooses the names in the scope.
+    return f"DO {literal(body)}"
+
+
+def read_only(sql: str, relations: str = "") -> str:
+    """Return a psql script with which a superuser runs `sql` on a primary as the application, and changes nothing.
+
+    The script prints the last statement's row as psql would, or the number of rows if there are several. Unqualified names are found
+    through the database's search_path if `relations` (see Scope) is empty.
+    """
+    name = unique_name()
+    path = "current_setting('search_path')" if relations else _SEARCH_PATH
+    return f"""BEGIN;
+SET LOCAL session_replication_role = replica;
+CREATE FUNCTION pg_temp.run(statements text, path text) RETURNS text LANGUAGE plpgsql SECURITY DEFINER
+SET search_path = pg_catalog, pg_temp AS $$
+DECLARE result record; total bigint; BEGIN
+  PERFORM set_config('search_path', path, true);
+  EXECUTE statements INTO result;
+  GET DIAGNOSTICS total = ROW_COUNT;
+  SET LOCAL search_path = pg_catalog, pg_temp;
+  RETURN CASE total WHEN 0 THEN '' WHEN 1 THEN (
+    SELECT string_agg(CASE value WHEN 'true' THEN 't' WHEN 'false' THEN 'f' ELSE coalesce(value, '') END, '|')
+    FROM json_each_text(to_json(result))) ELSE concat(total, ' rows') END;
+END $$;
+{_creation(name, Scope(relations), f"ALTER FUNCTION pg_temp.run(text, text) OWNER TO {name};")};
+SET TRANSACTION READ ONLY;
+SELECT pg_temp.run({literal(sql)}, {path});
+ROLLBACK;"""
+
+
+def restricted(sql: str, role: str, search_path: str = "pg_catalog") -> str:
+    """Return PL/pgSQL statements with which a superuser runs `sql` as another role, in the current transaction.
+
+    `role` is an SQL expression for the name of that role. PostgreSQL offers security-restricted operations only as part of maintenance
+    commands, so this refreshes a materialized view. `sql` cannot use temporary tables or fire deferred triggers.
+    """
+    schema = unique_name()
+    body = f"BEGIN EXECUTE {literal(sql)}; RETURN true; END"
+    return f"""
+      CREATE SCHEMA {schema};
+      CREATE FUNCTION {schema}.run() RETURNS boolean LANGUAGE plpgsql SET search_path = {search_path} AS {literal(body)};
+      CREATE MATERIALIZED VIEW {schema}.runner AS SELECT {schema}.run() WITH NO DATA;
+      GRANT EXECUTE ON FUNCTION {schema}.run() TO PUBLIC;
+      EXECUTE format('ALTER MATERIALIZED VIEW {schema}.runner OWNER TO %I', {role});
+      REFRESH MATERIALIZED VIEW {schema}.runner;
+      DROP SCHEMA {schema} CASCADE;"""
+
+
+@contextlib.contextmanager
+def login(query: Callable[[str, str], str], database: str, scope: Scope, name: str = LIMITED) -> Iterator[str]:
+    """Create the role `name` for the duration of the block, and yield its password. Raises Refusal.
+
+    The password is empty if the scope has no application role, in which case the superuser can do the work.
+    query(sql, database) runs a script as the superuser on the primary. An interrupted run leaves the role until the next one, and its
+    password expires after a day. Objects that the role creates are given to the application role.
+    """
+    password = secrets.token_urlsafe(30)
+    admit = f"""
+      EXECUTE format('ALTER ROLE {name} LOGIN PASSWORD %L VALID UNTIL %L', {literal(scram.new_verifier(password))}, now() + '1 day');
+      IF NOT (has_database_privilege('{name}', current_database(), 'CONNECT')
+          AND has_database_privilege('{name}', current_database(), 'TEMPORARY')) THEN
+        EXECUTE format('GRANT CONNECT, TEMPORARY ON DATABASE %I TO {name}', current_database());
+      END IF;"""
+    _drop(query, database, name)
+    if not query(f"{_creation(name, scope, admit)}; SELECT to_regrole('{name}')", database):
+        yield ""
+        return
+    try:
+        yield password
+    finally:
+        _drop(query, database, name)
+
+
+def _drop(query: Callable[[str, str], str], database: str, name: str) -> None:
+    """Drop a temporary role if it exists, along with any that have expired."""
+    for role, heir, databases in json.loads(query(_LEFTOVERS.format(name=literal(name)), database)):
+        quoted = identifier(role)
+        sessions = f"pg_stat_activity WHERE usename = {literal(role)}"
+        query(f"ALTER ROLE {quoted} NOLOGIN; SELECT pg_terminate_backend(pid, 5000) FROM {sessions}", database)
+        reassign = f"REASSIGN OWNED BY {quoted} TO {identifier(heir)};" if heir else ""
+        for one in databases:
+            query(f"{reassign} DROP OWNED BY {quoted}", one)
+        query(f"DROP ROLE {quoted}", database)

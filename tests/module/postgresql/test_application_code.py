@@ -1,0 +1,231 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Nothing that the owner of a database sets or defines runs as the superuser, or stops the superuser's work."""
+
+from __future__ import annotations
+
+import os
+import shutil
+from collections.abc import Iterator
+from dataclasses import dataclass
+from typing import Any
+
+import psycopg
+import pytest
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup import (
+    extensions,
+    instance,
+    load,
+    logical,
+)
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup.selection import DesiredState
+from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import host
+from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.clone import Clone
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade import after, queries
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.logical import comparing
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.server import Server
+from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from harness.callers import RECORDER, SHADOWS, TABLE, callers
+from postgresql.conftest import USER, Database
+from run_module import fail_module, run_module
+
+LIMITED = {"limited"}
+SETTINGS = {
+    "search_path": "public, pg_catalog",
+    "role": "app",
+    "default_transaction_read_only": "on",
+    "standard_conforming_strings": "off",
+    "client_encoding": "LATIN1",
+    "quote_all_identifiers": "on",
+}
+
+
+@dataclass
+class Shop:
+    """The database `shop`, which belongs to `app`."""
+
+    server: Database
+    offset: int = 0
+
+    def define(self, sql: str, database: str = "shop") -> None:
+        """Run SQL as the application, and forget the calls so far."""
+        login: dict[str, Any] = {"host": str(self.server.folder), "port": self.server.port, "dbname": database}
+        with psycopg.connect(**login, user="app", options="-c default_transaction_read_only=off") as connection:
+            connection.execute(sql)
+        self.offset = (self.server.folder / "log").stat().st_size
+
+    def callers(self) -> dict[str, set[str]]:
+        """Return the calls of the recording function since the last definition."""
+        return callers((self.server.folder / "log").read_bytes()[self.offset :].decode())
+
+    def declare(self, check: bool = False, runner: Any = run_module, sql: str = "", **entry: Any) -> Any:
+        """Run postgresql_objects for the database."""
+        login = {"login_unix_socket": str(self.server.folder), "login_port": self.server.port}
+        options = {"databases": [{"name": "shop", "owner": "app", **entry}], "sql_files": {"file": sql}}
+        return runner("postgresql_objects", {**login, **options}, check=check)
+
+    @property
+    def bin_dir(self) -> str:
+        """The directory of the client programs."""
+        return str(self.server.programs.folder)
+
+
+@pytest.fixture
+def shop(cluster, monkeypatch) -> Iterator[Shop]:
+    """A database whose owner has changed its settings and attached the recording function to a table."""
+    server = cluster.primary
+    for name, value in {**server.programs.environment, "PGUSER": "postgres"}.items():
+        monkeypatch.setenv(name, value)
+    # The servers trust local connections, so no client has to switch to the postgres account.
+    monkeypatch.setattr(host, "_AS_USER", ())
+    run = instance.run_program
+    monkeypatch.setattr(instance, "run_program", lambda command, user, **options: run(command, **options))
+    server.query("CREATE ROLE app LOGIN CREATEDB; CREATE ROLE restorer LOGIN SUPERUSER")
+    server.query("CREATE DATABASE shop OWNER app")
+    found = Shop(server)
+    found.define(RECORDER + SHADOWS + TABLE)
+    found.define("".join(f"ALTER DATABASE shop SET {name} = {value};" for name, value in SETTINGS.items()))
+    yield found
+    leftovers = server.query("SELECT count(*) FROM pg_roles WHERE rolname ~ '^holdfast_limited'")
+    for name in server.query("SELECT array_agg(quote_ident(datname)) FROM pg_database WHERE oid > 16383"):
+        server.query(f"DROP DATABASE {name} WITH (FORCE)")
+    server.query("DROP OWNED BY app; DROP ROLE app, restorer")
+    assert leftovers == 0
+
+
+def test_convergence_ignores_the_owners_functions_and_settings(shop: Shop) -> None:
+    for check in (True, False):
+        assert shop.declare(check, schemas=["sales"], extensions=["citext"])["changed"]
+    assert shop.callers() == {}
+    assert (
+        shop.server.query("SELECT extnamespace::regnamespace::text FROM pg_extension ORDER BY oid DESC", "shop")
+        == '"public"'
+    )
+
+
+@pytest.mark.parametrize("check", [True, False])
+def test_schema_file_cannot_return_to_the_superuser(shop: Shop, check: bool) -> None:
+    sql = "CREATE TABLE items AS SELECT public.record_caller('file') AS done"
+    shop.declare(check, sql=sql, access=[{"schema": "sales", "sql": "file"}])
+    assert shop.callers() == {"file": LIMITED}
+    owner = shop.server.query("SELECT tableowner FROM pg_tables WHERE schemaname = 'sales'", "shop")
+    assert owner == (None if check else "app")
+
+
+def test_extension_is_not_created_next_to_an_overload(shop: Shop) -> None:
+    assert "could run an application's public.current_database()" in shop.declare(
+        runner=fail_module, extensions=["dblink"]
+    )
+    shop.define("DROP FUNCTION public.current_database, public.pg_get_userbyid")
+    assert "create extension dblink in shop" in shop.declare(extensions=["dblink"])["changes"]
+
+
+def restore(shop: Shop, *dump_options: str, **options: Any) -> None:
+    folder = shop.server.folder.parent / "dump"
+    shutil.rmtree(folder, ignore_errors=True)
+    target = f"host={shop.server.folder} port={shop.server.port} user=postgres dbname=shop"
+    shop.server.programs.run("pg_dump", "--format=directory", f"--file={folder}", *dump_options, target)
+    unused = dict.fromkeys(("password", "ca_cert", "client_cert"), "")
+    context = Context({"postgresql": {"bin_dir": shop.bin_dir, "port": shop.server.port, "user": "postgres", **unused}})
+    server = load.Server(context, str(shop.server.folder), "unused")
+    properties = logical.read_properties(server.query, "shop")
+    load.load(server, DesiredState("logical", "shop", **options), str(folder), properties, check=False)
+
+
+def test_restored_rows_are_checked_as_their_owner(shop: Shop) -> None:
+    restore(shop, into="copy")
+    assert shop.callers()["check"] == LIMITED
+    assert "shadow" not in shop.callers()
+    assert shop.server.query("SELECT email FROM customers", "copy") == "private@example.net"
+
+
+def test_restored_table_is_checked_as_its_owner(shop: Shop) -> None:
+    restore(shop, tables=("public.customers",), replace=True)
+    assert shop.callers()["check"] == LIMITED
+    assert (
+        shop.server.query("SELECT count(*) FROM pg_tables WHERE tablename = 'customers' AND tableowner = 'app'", "shop")
+        == 2
+    )
+
+
+def test_data_only_restore_runs_as_the_owner_without_triggers(shop: Shop) -> None:
+    shop.define("CREATE TABLE a (id serial PRIMARY KEY, b int REFERENCES a); INSERT INTO a (b) VALUES (2), (1)")
+    restore(shop, "--schema-only", into="copy", kind="schema")
+    shop.define("CREATE TRIGGER added BEFORE INSERT ON customers FOR EACH ROW EXECUTE FUNCTION record_row()", "copy")
+    restore(shop, "--data-only", into="copy", kind="data")
+    assert shop.callers() == {"check": LIMITED, "index": LIMITED}
+    assert shop.server.query("SELECT count(*) + max(last_value) FROM a, a_id_seq", "copy") == 4
+    shop.define("TRUNCATE a, customers; ALTER TABLE customers ENABLE ALWAYS TRIGGER added", "copy")
+    with pytest.raises(Refusal, match=r"would fire for the restored rows: added on public\.customers"):
+        restore(shop, "--data-only", into="copy", kind="data")
+
+
+def test_stored_search_path_is_restored_as_a_value(shop: Shop) -> None:
+    shop.define(
+        "SELECT set_config('search_path', 'public,a;b', true); ALTER DATABASE shop SET search_path FROM CURRENT"
+    )
+    restore(shop, into="copy")
+    assert shop.server.query("SHOW search_path", "copy") == 'public, "a;b"'
+
+
+def test_drill_probes_find_unqualified_tables_without_privileges(shop: Shop) -> None:
+    options = "SET default_transaction_read_only = off; SET ROLE postgres"
+    shop.server.query(f"{options}; COMMIT; CREATE EXTENSION citext; CREATE TABLE others AS SELECT 1 AS id", "shop")
+    shop.define("ALTER TABLE customers ADD name citext")
+    server = instance.Instance(str(shop.server.folder), "", shop.server.port, shop.bin_dir, 0, 0)
+    texts = [
+        "SELECT count(*) = 1 FROM customers, others;",
+        "SELECT false",
+        "VALUES (true), (true)",
+        "SELECT true, false",
+    ]
+    results = instance.probes(server, [{"database": "shop", "query": text} for text in texts])
+    assert [passed for _name, passed, _detail in results] == [True, False, False, False], results
+    assert [check.ok for check in extensions.check(server, "shop")] == [True]
+    assert shop.callers() == {"index": LIMITED}
+
+
+def clone(shop: Shop, query: str, **more: str) -> None:
+    settings = host.Settings("", "", "", shop.bin_dir, "", shop.server.port, "", 60, (), {})
+    options = Clone("source", [{"database": "shop", "query": query, **more}], "")
+    host._detach(host.Server(settings, str(shop.server.folder)), options)
+
+
+def test_clone_sql_finds_unqualified_tables_without_privileges(shop: Shop) -> None:
+    shop.server.query(
+        "SET default_transaction_read_only = off; SET ROLE postgres; COMMIT; CREATE TABLE others ()", "shop"
+    )
+    clone(shop, "UPDATE customers SET email = 'masked'; DELETE FROM others; VACUUM FULL; CREATE TABLE added ()")
+    assert shop.callers() == {"check": LIMITED, "index": LIMITED, "trigger": LIMITED}
+    assert shop.server.query("SELECT email FROM customers", "shop") == "masked"
+    assert shop.server.query("SELECT tableowner FROM pg_tables WHERE tablename = 'added'", "shop") == "app"
+
+
+def test_clone_sql_has_the_privileges_of_its_role(shop: Shop) -> None:
+    with pytest.raises(Refusal, match="permission denied"):
+        clone(shop, "SELECT FROM pg_authid")
+    clone(shop, "SELECT FROM pg_authid", role="postgres")
+    with pytest.raises(Refusal, match=r'clone_sql\[0\] (?s:.*)"customers"'):
+        clone(shop, "VACUUM FULL customers", role="pg_monitor")
+
+
+@pytest.fixture
+def old(shop: Shop) -> Server:
+    """The server as an upgrade sees it, where the system user is also the superuser."""
+    name = USER if os.geteuid() == 0 else "postgres"
+    shop.server.query(
+        f"DO $$ BEGIN IF to_regrole('{name}') IS NULL THEN CREATE ROLE {name} LOGIN SUPERUSER; END IF; END $$"
+    )
+    return Server(15, "", shop.bin_dir, name, str(shop.server.folder), shop.server.port)
+
+
+def test_upgrade_inspects_and_compares_without_running_code_as_the_superuser(shop: Shop, old: Server) -> None:
+    old.read(queries.STALE, "shop")
+    assert comparing.differing(old, old, comparing.tables_of(old, ["shop"]), 30, lambda: None) == []
+    after.statistics(old, 1)
+    assert shop.callers() == {"index": LIMITED}
+
+
+def test_database_name_is_not_a_connection_string(shop: Shop, old: Server) -> None:
+    shop.server.query('CREATE DATABASE "dbname=postgres" OWNER app')
+    assert old.ask("SELECT current_database()", "dbname=postgres") == "dbname=postgres"
