@@ -53,9 +53,14 @@ def declare(server: Server, names: Any, **options: Any) -> dict[str, Any]:
     return run_module("postgresql_objects", {**login(server), "roles": roles, "databases": databases(names), **options})
 
 
+def query(server: Server, sql: str, database: str = "orderdb") -> str:
+    """Run SQL with the search_path that an application has."""
+    return server.ask(sql, database, search_path=None, row_security=None)
+
+
 def assert_job_runs(server: Server) -> None:
-    server.ask("TRUNCATE ticks", "orderdb")
-    assert eventually(lambda: server.ask("TABLE ticks", "orderdb"), bool)
+    query(server, "TRUNCATE ticks")
+    assert eventually(lambda: query(server, "TABLE ticks"), bool)
 
 
 @pytest.fixture
@@ -74,7 +79,7 @@ def servers() -> Iterator[tuple[Server, Server]]:
             start(old)
             declare(old, CASES)
             for case in CASES.values():
-                old.ask(case.fill, "orderdb")
+                query(old, case.fill)
             yield old, new
         finally:
             old.stop()
@@ -96,8 +101,8 @@ def test_whole_catalog_is_created_once_and_restored(servers: tuple[Server, Serve
     assert declare(server, names)["changed"]
     assert not declare(server, names)["changed"]
     assert restore(server, replace=True)["warnings"] == []
-    assert set(server.ask("SELECT extname FROM pg_extension", "orderdb").split()) == set(names)
-    verify(lambda sql: server.ask(sql, "orderdb"))
+    assert set(query(server, "SELECT extname FROM pg_extension").split()) == set(names)
+    verify(lambda sql: query(server, sql))
     assert_job_runs(server)
     scheduler = "SELECT 1 FROM pg_stat_activity WHERE datname = 'orderdb' AND application_name ~ 'Worker Scheduler'"
     assert eventually(lambda: server.ask(scheduler), bool)
@@ -106,12 +111,12 @@ def test_whole_catalog_is_created_once_and_restored(servers: tuple[Server, Serve
 def test_restore_under_another_name_and_of_single_tables(servers: tuple[Server, Server]) -> None:
     server = servers[0]
     assert "pg_cron and its jobs were not restored" in restore(server, into="copy")["warnings"][0]
-    verify(lambda sql: server.ask(sql, "copy"), CASES.keys() - {"pg_cron"})
+    verify(lambda sql: query(server, sql, "copy"), CASES.keys() - {"pg_cron"})
     for table in ("public.readings", "public.invoices"):
         with pytest.raises(Refusal, match=f"The rows of {table} are stored in child tables"):
             restore(server, tables=(table,), replace=True)
     restore(server, tables=("public.places",), replace=True)
-    verify(lambda sql: server.ask(sql, "orderdb"))
+    verify(lambda sql: query(server, sql))
 
 
 def test_libraries_in_use_stay_loaded_and_start_during_a_restore(servers: tuple[Server, Server]) -> None:
@@ -122,21 +127,21 @@ def test_libraries_in_use_stay_loaded_and_start_during_a_restore(servers: tuple[
     assert "pgaudit" not in problem
     server.stop()
     start(server, **_ISOLATED)
-    verify(lambda sql: server.ask(sql, "orderdb"))
+    verify(lambda sql: query(server, sql))
 
 
 def test_upgrade_rejects_timescaledb_and_keeps_the_others(servers: tuple[Server, Server]) -> None:
     old, new = servers
     assert "needs the same TimescaleDB version" in planning.make(old, new, (), 2).problems[0]
     assert sum("Use upgrade_method=in_place" in one for one in copying.make(old, new, (), 2).problems) == 2
-    old.ask("DROP TABLE readings; DROP EXTENSION timescaledb", "orderdb")
+    query(old, "DROP TABLE readings; DROP EXTENSION timescaledb")
     # PostgreSQL 17.12 adds a column option that 18.6 rejects, with or without extensions. Never do this to real data.
     for database in ("postgres", "orderdb"):
         old.ask("UPDATE pg_attribute SET attoptions = NULL WHERE attoptions::text ~ 'pg_attver'", database)
     (problem,) = planning.make(old, new, ["schema"], 2).problems
     assert "geography column with a user-defined SRID" in problem
-    old.ask("ALTER TABLE places ALTER position TYPE geography", "orderdb")
-    old.ask("UPDATE pg_attribute SET attoptions = NULL WHERE attrelid::regclass::text ~ '^places'", "orderdb")
+    query(old, "ALTER TABLE places ALTER position TYPE geography")
+    query(old, "UPDATE pg_attribute SET attoptions = NULL WHERE attrelid::regclass::text ~ '^places'")
     assert planning.make(old, new, (), 2).problems == ()
     rehearse(old, new, [], 2)
     others = sorted(CASES.keys() - {"timescaledb"})
@@ -144,6 +149,6 @@ def test_upgrade_rejects_timescaledb_and_keeps_the_others(servers: tuple[Server,
     start(new, others)
     assert any("update extension pg_repack" in change for change in declare(new, others)["changes"])
     outdated = "SELECT name FROM pg_available_extensions WHERE installed_version <> default_version"
-    assert new.ask(outdated, "orderdb") == ""
+    assert query(new, outdated) == ""
     assert_job_runs(new)
-    record("upgrade", {**verify(lambda sql: new.ask(sql, "orderdb"), others), "timescaledb": "rejected"})
+    record("upgrade", {**verify(lambda sql: query(new, sql), others), "timescaledb": "rejected"})

@@ -42,7 +42,7 @@ def test_the_exporters_name_is_free_without_metrics(sample) -> None:
 
 
 def test_the_list_has_every_user_whom_the_roles_make() -> None:
-    users = {*patroni.SYSTEM_USERS, own_users.CONSOLE, own_users.MONITOR, own_users.RESTORER}
+    users = {*patroni.SYSTEM_USERS, own_users.CONSOLE, own_users.MONITOR, own_users.RESTORER, own_users.LIMITED}
     assert users == own_users.POSTGRESQL
     (rejected,) = re.findall(
         r"host all (\S+) all reject", "\n".join(plan(monitoring_enabled=True)["patroni"]["hba_rules"])
