@@ -8,13 +8,15 @@ import shutil
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import plans
 import pytest
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import load, logical
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup import extensions, load, logical
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.selection import DesiredState
+from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import clone
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.host import _ISOLATED
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.extensions import CATALOG
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade import planning
@@ -22,6 +24,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.up
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.rehearsal import rehearse
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.server import Server
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from harness.callers import RECORDER, callers
 from harness.extensions import CASES, record, verify
 from harness.lab import eventually
 from postgresql_releases import lay_out
@@ -117,6 +120,18 @@ def test_restore_under_another_name_and_of_single_tables(servers: tuple[Server, 
             restore(server, tables=(table,), replace=True)
     restore(server, tables=("public.places",), replace=True)
     verify(lambda sql: query(server, sql))
+
+
+def test_drill_reads_extensions_and_clone_disables_their_jobs(servers: tuple[Server, Server]) -> None:
+    server = servers[0]
+    restored: Any = SimpleNamespace(query=server.ask)
+    assert [check for check in extensions.check(restored, "orderdb") if not check.ok] == []
+    trigger = "CREATE TRIGGER record BEFORE UPDATE ON partman.part_config FOR EACH ROW EXECUTE FUNCTION record_row()"
+    query(server, f"SET ROLE orderuser; {RECORDER} {trigger}")
+    for extension, schema in (("pg_cron", "pg_catalog"), ("pg_partman", "partman")):
+        server.ask(clone.disable_jobs(extension, schema), "orderdb")
+    assert query(server, "SELECT active, automatic_maintenance FROM cron.job, partman.part_config") == "f|off"
+    assert callers(Path(server.socket_dir, "log").read_text(encoding="utf-8")) == {}
 
 
 def test_libraries_in_use_stay_loaded_and_start_during_a_restore(servers: tuple[Server, Server]) -> None:
