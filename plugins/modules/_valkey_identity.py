@@ -30,6 +30,12 @@ options:
     type: list
     elements: int
     required: true
+  new:
+    description:
+      - Whether the cluster is being created. An instance without C(nodes.conf) normally starts only after another node has answered,
+        because it might be a primary that has lost its files. If true, new instances are allowed to start once without an answer.
+    type: bool
+    default: false
   data_dir:
     description: Base data directory. Each instance stores its data and C(nodes.conf) in a subdirectory named after its port.
     type: path
@@ -140,7 +146,7 @@ from ..module_utils.files.rights import rights_of
 from ..module_utils.refusal import Refusal
 from ..module_utils.valkey import connection
 from ..module_utils.valkey.connection import Endpoint, Fleet, ValkeyError, checked
-from ..module_utils.valkey.host import identity
+from ..module_utils.valkey.host import identity, startup
 from ..module_utils.valkey.nodes import NODE_OPTIONS, resolved
 from ..module_utils.valkey.topology import parse_info, parse_nodes
 
@@ -150,6 +156,7 @@ DATA = ("dump.rdb", "appendonlydir")
 ARGUMENTS: dict[str, Any] = {
     "address": {"type": "str", "required": True},
     "ports": {"type": "list", "elements": "int", "required": True},
+    "new": {"type": "bool", "default": False},
     "data_dir": {"type": "path", "default": "/var/lib/valkey"},
     "nodes": {"type": "list", "elements": "dict", "required": True, "options": NODE_OPTIONS},
     **connection.argument_spec(),
@@ -225,6 +232,17 @@ def unusable(data_dir: str, ports: Sequence[int]) -> dict[int, str]:
     return found
 
 
+def allow_first_start(directory: str, check_mode: bool) -> bool:
+    """Create the marker that valkey-yield expects of a new instance. Returns whether it was missing. Raises OSError."""
+    if has_data(directory) or any(os.path.exists(os.path.join(directory, name)) for name in (FILE, startup.FIRST)):
+        return False
+    if not check_mode:
+        owner = os.stat(directory)
+        with rights_of(directory):
+            replace_file(os.path.join(directory, startup.FIRST), "", mode=0o640, uid=owner.st_uid, gid=owner.st_gid)
+    return True
+
+
 def make(module: AnsibleModule, reasons: Mapping[int, str]) -> dict[str, Any]:
     """Rebuild the files and return the module result. Raises Refusal, ValkeyError, OSError."""
     address = resolved(module.params["address"])
@@ -261,6 +279,10 @@ def main() -> None:
         if reasons and connection.library is None:
             module.fail_json(msg=missing_required_lib("valkey or redis"), exception=connection.LIBRARY_ERROR)
         result = make(module, reasons) if reasons else {"changed": False, "made": {}}
+        for port in module.params["ports"] if module.params["new"] else ():
+            result["changed"] |= allow_first_start(
+                os.path.join(module.params["data_dir"], str(port)), module.check_mode
+            )
     except (Refusal, ValkeyError, OSError) as error:
         module.fail_json(msg=str(error))
     module.exit_json(**result)

@@ -12,7 +12,17 @@ import pytest
 from faults import breakage
 from harness import workload
 from harness.lab import Lab, eventually
-from harness.sentinel import REPLICATED, SENTINEL_UNIT, SERVER_UNIT, Ledger, connect, primary, wait_for_group
+from harness.sentinel import (
+    REPLICATED,
+    SENTINEL_UNIT,
+    SERVER,
+    SERVER_UNIT,
+    Ledger,
+    call,
+    connect,
+    primary,
+    wait_for_group,
+)
 
 pytestmark = [pytest.mark.snapshot(REPLICATED), pytest.mark.shared]
 
@@ -137,3 +147,30 @@ def test_primary_without_data_waits_until_the_operator_chooses_a_replica(lab: La
         assert logs(lab, old, "This primary has lost its data")
         lab.hosts[replica].check_output("touch /var/lib/valkey/7001/force-start")
     assert primary(lab) == replica
+
+
+def test_primary_with_a_truncated_aof_hands_over_after_a_clean_restart(lab: Lab) -> None:
+    with campaign(lab) as (ledger, old, _replica, _other):
+        assert ledger.progresses()
+        lab.hosts[old].check_output(
+            f"systemctl stop {SERVER_UNIT}; truncate -s 0 /var/lib/valkey/7001/appendonlydir/*.incr.aof; {START}"
+        )
+    assert primary(lab) != old
+
+
+def test_replica_that_never_synchronized_is_not_promoted(lab: Lab) -> None:
+    old = wait_for_group(lab)
+    empty, other = sorted(set(lab.hosts) - {old})
+    call(lab, old, SERVER, "SET", "kept", "yes")
+    call(lab, old, SERVER, "CONFIG", "SET", "repl-diskless-sync-delay", "60")
+    lab.hosts[other].check_output(f"systemctl stop {SERVER_UNIT}")
+    lab.hosts[empty].check_output(
+        f"systemctl stop {SERVER_UNIT}; rm -r /var/lib/valkey/7001/appendonlydir; systemctl start {SERVER_UNIT}"
+    )
+    lab.hosts[old].check_output(KILL)
+    assert logs(lab, empty, "so that Sentinel cannot promote this replica")
+    assert eventually(lambda: primary(lab, other), old.__ne__, 10) == old
+    for host in (old, other):
+        lab.hosts[host].check_output(START)
+    assert wait_for_group(lab) == old
+    assert call(lab, empty, SERVER, "GET", "kept") == "yes"

@@ -66,6 +66,7 @@ def decide(view: View, servers: Mapping[str, Server], mode: str, *, target: str 
         return Decision(replica.id, leader.id, lag=lag)
     if replica.id not in servers:
         raise Refusal(f"{replica.endpoint} is unreachable", "Specify a running replica.")
+    _check_data(view, servers, replica, leader)
     return Decision(replica.id, leader.id, lag=lag, risk=_risk(mode, replica, leader, lag))
 
 
@@ -112,6 +113,25 @@ def _check_majority(view: View) -> None:
             "Recover the failed primaries, or use takeover mode to skip the election. "
             "Takeover mode can cause data loss, as described in the valkey_failover documentation.",
         )
+
+
+def _check_data(view: View, servers: Mapping[str, Server], replica: Node, leader: Node) -> None:
+    """Reject a replica that lacks data which a reachable node of its shard holds. Lag behind a live primary is a stated risk."""
+    own = servers[replica.id]
+    for node in (leader, *view.replicas_of(leader.id)):
+        if (other := servers.get(node.id)) is None:
+            continue
+        if own.has_synchronized:
+            behind = (
+                leader.id not in servers and not other.link_up and other.has_synchronized and other.offset > own.offset
+            )
+        else:
+            behind = other.keys > 0 and (other.has_synchronized or not own.keys)
+        if behind:
+            raise Refusal(
+                f"{replica.endpoint} lacks data that {node.endpoint} holds, and promoting it would erase that data",
+                f"Wait until it has synchronized, or use {node.endpoint} as the primary. To discard the data, stop that node first.",
+            )
 
 
 def _check_planned(servers: Mapping[str, Server], replica: Node, leader: Node) -> None:

@@ -117,7 +117,7 @@ class Group:
 def primary_at_start(group: Group, node: Endpoint, *, complete: bool, empty: bool, forced: bool) -> Endpoint:
     """Return the primary for a server that is starting, which may be that server. Raises Refusal while it has to wait.
 
-    complete: every acknowledged write is on disk. empty: the server has never run with this data directory.
+    complete: no other server may have more data. empty: data files are missing, or the server has never run with them.
     forced: the operator accepts data loss.
     """
     if forced and group.primary:

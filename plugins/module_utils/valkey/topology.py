@@ -350,6 +350,7 @@ class Server:
     link_up: state of a replica's link; True for a primary. link_silence: seconds since the link last carried data.
     data_memory: bytes that count toward max_memory. key_memory: bytes used by keys.
     filled: indexes of the non-empty databases. upstream: address:port of a replica's configured primary.
+    link_down_seconds: 0 while the link is up, and -1 if it has not been up since the server started or changed shards.
     """
 
     version: tuple[int, ...]
@@ -368,6 +369,13 @@ class Server:
     attached: tuple[AttachedReplica, ...] = ()
     filled: tuple[int, ...] = ()
     upstream: str = ""
+    replication_id: str = ""
+    link_down_seconds: int = 0
+
+    @property
+    def has_synchronized(self) -> bool:
+        """False for a replica that has only what it loaded from disk, which may be old or nothing."""
+        return self.link_down_seconds >= 0
 
     @property
     def version_text(self) -> str:
@@ -398,6 +406,8 @@ def parse_server(text: str) -> Server:
             attached=tuple(_attached(info)),
             filled=tuple(sorted(spaces)),
             upstream=endpoint_text(info["master_host"], int(info["master_port"])) if "master_host" in info else "",
+            replication_id=info.get("master_replid", ""),
+            link_down_seconds=int(info.get("master_link_down_since_seconds", 0)),
         )
     except (KeyError, ValueError) as error:
         raise _unknown("INFO", str(error)) from error

@@ -17,8 +17,9 @@ SLOT_IMPORT_RULES = "~* +cluster|syncslots +select +multi +exec +@write -flushal
 # The ACL rules of the collection's own users. valkey_config keeps the text in braces only for that version and later ones.
 RULES = {
     "admin": "~* &* +@all",
-    # valkey-yield needs INFO.
-    "replication": f"resetchannels -@all +psync +replconf +ping +info{{since 9.0: {SLOT_IMPORT_RULES}}}",
+    # valkey-yield inspects the other servers, and promotes a replica of its own.
+    "replication": "resetchannels -@all +psync +replconf +ping +info +cluster|nodes +cluster|failover"
+    f"{{since 9.0: {SLOT_IMPORT_RULES}}}",
     "respread": "resetchannels -@all +cluster|nodes +cluster|failover +info",
     # The exporter cannot read the configuration, which includes the replication password.
     "monitor": "resetchannels -@all +ping +info +cluster|info +cluster|nodes +client|setname +client|setinfo +slowlog|len"
@@ -160,7 +161,9 @@ def plan(cluster: Cluster, host: Host) -> Plan:
         "other_admin_passwords": _other_passwords("admin", "valkey_admin"),
         "secrets": [*(f"valkey_{name}" for name in own), *secrets.generated_names(passwords)],
         "yield_command": YIELD,
-        "yield_program": host.program("valkey-yield", files=[drop_in]),
+        "yield_program": host.program(
+            "valkey-yield", files=[drop_in], user="valkey", settings={"nodes": sorted(endpoints(staying))}
+        ),
         "respread_program": host.program("valkey-respread", user="valkey", sensitive=True, settings=respread),
     }
     return {**section, **_replication(cluster, host, section)} if host.replicates_valkey() else section
@@ -187,7 +190,7 @@ def _replication(cluster: Cluster, host: Host, section: Plan) -> Plan:
         # A replica waits for the primary, whose host Ansible may not have reached yet.
         "units": [{**unit, "no_block": True} for unit in section["units"]],
         "paths": [*section["paths"], *SENTINEL_FILES.values()],
-        "yield_program": {**section["yield_program"], "user": "valkey", "settings": group},
+        "yield_program": {**section["yield_program"], "settings": group},
         "sentinel_password": _own_password("sentinel"),
         "sentinel_files": [
             {"path": path, "template": template, **(private if path.startswith("/etc/valkey") else {})}

@@ -1,13 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Delay the startup of a Valkey primary that may have lost recent writes until a replica has been promoted.
+"""Keep a Valkey server from becoming the primary while another server holds data that it lacks.
 
-    valkey-yield starting CONFIGURATION     run before the server starts
+    valkey-yield starting CONFIGURATION     run before the server starts; exits with 75 if it must not start yet
+    valkey-yield started CONFIGURATION      run once the server is ready, in replication mode; reads MAINPID from systemd
+    valkey-yield stopping CONFIGURATION     run before the server is told to stop; reads MAINPID from systemd
     valkey-yield stopped CONFIGURATION      run after the server exits; reads EXIT_CODE and EXIT_STATUS from systemd
     valkey-yield sentinel CONFIGURATION     generate the Sentinel configuration file before Sentinel starts
     valkey-yield spare CONFIGURATION        check that Sentinel can be restarted now; HOSTS_DOWN is the number of hosts that are down
 
-Each instance's systemd unit runs the first two. `starting` also protects nodes.conf from a power failure, and repairs the AOF after one.
-It logs in to the replicas as the replication user. In replication mode, it takes the server's role from the Sentinels.
+Each instance's systemd unit runs the first four. `starting` also protects nodes.conf from a power failure, and repairs the AOF after one.
+It logs in to the other servers as the replication user. In replication mode, it takes the server's role from the Sentinels.
 """
 
 from __future__ import annotations
@@ -18,9 +20,15 @@ import fcntl
 import glob
 import json
 import os
+import re
+import signal
 import sys
+import tempfile
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import asdict, replace
+from typing import TypeVar
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import read_text, replace_file, sync
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
@@ -34,17 +42,27 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connec
 )
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.host import identity, startup, yielding
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.host.config import mode_of, parse_config
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.nodes import endpoints
+from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.nodes import endpoints, resolved
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.sentinel import observe
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import Node, parse_info
+from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import (
+    Server,
+    View,
+    parse_nodes,
+    parse_server,
+)
 
-# Clean shutdown marker in the data directory, removed at the next start. It is absent after a kill or power failure.
+Result = TypeVar("Result")
+# The record of a clean shutdown in the data directory, removed at the next start.
 MARK = "shut-down"
 NODES = "nodes.conf"
 PROTECTED = "cluster/nodes.conf"
 # There is no notification of an election, so the replicas are polled at this interval.
 POLL_SECONDS = 0.2
 ANSWER_SECONDS = 1.0
+# A manual failover is abandoned after 5 s (CLUSTER_MF_TIMEOUT), and repeating the command sooner would restart its election.
+FAILOVER_SECONDS = 5
+# An RDB file with no keys and no checksum.
+EMPTY_RDB = b"REDIS0009\xff" + bytes(8)
 GROUP = "/etc/holdfast/valkey-yield.json"
 SENTINEL_SETTINGS = "/etc/valkey/sentinel-holdfast.conf"
 # Startup fails after this timeout so that it does not block the boot. systemd then retries.
@@ -68,27 +86,163 @@ def login(settings: Mapping[str, str], sentinel_port: int = 0) -> Options:
     )
 
 
-def replication_info(endpoint: Endpoint, settings: Mapping[str, str]) -> dict[str, str]:
-    """Return a server's INFO REPLICATION fields, or only `error` if it is unreachable."""
+def own_endpoint(settings: Mapping[str, str]) -> Endpoint:
+    """Return the endpoint at which the other servers reach this one. Raises Refusal."""
+    address = settings.get("cluster-announce-ip") or settings.get("replica-announce-ip") or "127.0.0.1"
+    return Endpoint(resolved(address), int(settings.get("tls-port", "0")) or int(settings["port"]))
+
+
+def list_peers(own: View | None) -> set[Endpoint]:
+    """Return the nodes in nodes.conf and, because it may be lost or old, those in the inventory. Raises OSError."""
+    found = {Endpoint(one.address, one.port) for one in (own.members if own else ()) if one.address and not one.myself}
+    for declared in json.loads(read_text(GROUP) or "{}").get("nodes", ()):
+        # A name that does not resolve is one more node that does not answer.
+        with contextlib.suppress(Refusal):
+            found.update(endpoints([declared]))
+    return found
+
+
+def query_server(endpoint: Endpoint, options: Options) -> Server | None:
+    """Return a server's state, or None if it does not answer."""
     try:
-        with contextlib.closing(Client(endpoint, login(settings))) as client:
-            return parse_info(client.call("INFO", "replication"))
-    except ValkeyError as error:
-        return {"error": str(error)}
+        with contextlib.closing(Client(endpoint, options)) as client:
+            return parse_server(client.call("INFO"))
+    except ValkeyError:
+        return None
 
 
-def wait(successors: Sequence[Node], settings: Mapping[str, str]) -> str:
-    """Wait until a replica has been promoted or none can be, and return a message describing the outcome."""
-    patience = yielding.patience(settings)
-    deadline = time.monotonic() + patience
+def wait(attempt: Callable[[float], Result], seconds: float) -> Result:
+    """Call attempt with the elapsed seconds until it raises no Refusal, and log each new reason. Raises the last one on timeout."""
+    began, logged = time.monotonic(), ""
     while True:
-        replicas = {n.endpoint: replication_info(Endpoint(n.address, n.port), settings) for n in successors}
-        if outcome := yielding.outcome(replicas, settings):
-            return outcome
-        if time.monotonic() > deadline:
-            errors = "".join(f" ({info['error']})" for info in replicas.values() if "error" in info)
-            return f"No replica was promoted within {patience:g} s{errors}. Starting with the local data."
+        try:
+            return attempt(time.monotonic() - began)
+        except Refusal as error:
+            if time.monotonic() - began > seconds:
+                raise
+            if error.problem != logged:
+                logged = error.problem
+                print(f"Waiting: {logged}.", flush=True)
         time.sleep(POLL_SECONDS)
+
+
+class DataDirectory:
+    """A server's data directory. The methods raise OSError."""
+
+    def __init__(self, settings: Mapping[str, str]) -> None:
+        self._settings = settings
+
+    def path(self, name: str) -> str:
+        """Return the path of a file in the directory."""
+        return os.path.join(self._settings["dir"], name)
+
+    def has(self, name: str) -> bool:
+        """Return whether a file exists."""
+        return os.path.exists(self.path(name))
+
+    def remove(self, *names: str) -> None:
+        """Durably remove those of the files that exist."""
+        for name in filter(self.has, names):
+            os.unlink(self.path(name))
+            sync(self._settings["dir"])
+
+    def list_data_files(self) -> dict[str, int]:
+        """Return the sizes of the files that the server would load. With the AOF enabled, it ignores the RDB file."""
+        names = [self._settings.get("dbfilename", "dump.rdb")]
+        if self._settings.get("appendonly") == "yes":
+            folder, name = (
+                self._settings.get("appenddirname", "appendonlydir"),
+                self._settings.get("appendfilename", "appendonly.aof"),
+            )
+            stem = os.path.join(folder, name)
+            names = (
+                glob.glob(f"{glob.escape(stem)}.*", root_dir=self._settings["dir"])
+                if self.has(f"{stem}.manifest")
+                else []
+            )
+        return {name: os.path.getsize(self.path(name)) for name in names if self.has(name)}
+
+    def create_empty_snapshot(self) -> None:
+        """Create an RDB file without keys, unless the server has written one."""
+        with tempfile.NamedTemporaryFile(dir=self._settings["dir"], buffering=0) as stream:
+            stream.write(EMPTY_RDB)
+            os.fsync(stream.fileno())
+            with contextlib.suppress(FileExistsError):
+                os.link(stream.name, self.path(self._settings.get("dbfilename", "dump.rdb")))
+
+    def read_shutdown(self) -> yielding.Shutdown:
+        """Return the record of the last shutdown. An unreadable one, such as release 0.3's empty file, counts as a crash."""
+        try:
+            return yielding.Shutdown(**json.loads(read_text(self.path(MARK))))
+        except (ValueError, TypeError):
+            return yielding.Shutdown()
+
+    def write_shutdown(self, shutdown: yielding.Shutdown) -> None:
+        """Replace the record of the last shutdown."""
+        replace_file(self.path(MARK), json.dumps(asdict(shutdown)), mode=0o640)
+
+    def assess(self) -> yielding.Disk:
+        """Return the state of the data files."""
+        files = self.list_data_files()
+        written = max((os.path.getmtime(self.path(name)) for name in files), default=0)
+        return yielding.assess_disk(self._settings, files, max(0, time.time() - written), self.read_shutdown())
+
+
+class ClusterNode:
+    """A server in cluster mode that is about to start."""
+
+    def __init__(self, settings: Mapping[str, str]) -> None:
+        self._directory, self._fleet = DataDirectory(settings), Fleet(login(settings))
+        self._settings, self._patience = settings, yielding.patience(settings)
+        self._requested = -float(FAILOVER_SECONDS)
+
+    def await_start(self) -> None:
+        """Block until starting cannot erase a replica's data, promoting one if necessary. Raises Refusal, OSError."""
+        with self._fleet:
+            if message := wait(self._attempt, ATTEMPT_SECONDS + self._patience):
+                print(message)
+        self._directory.remove(startup.FORCE, startup.FIRST)
+
+    def _attempt(self, waited: float) -> str:
+        if self._directory.has(startup.FORCE):
+            return "Starting with the local data, because the start was forced."
+        own, where = self._read_own_view(), own_endpoint(self._settings)
+        others = list_peers(own) - {where}
+        with ThreadPoolExecutor(len(others) or 1) as pool:
+            peers = {node: peer for node, peer in zip(others, pool.map(self._query, others), strict=True) if peer}
+        if others and not (own or peers or self._directory.has(startup.FIRST)):
+            raise Refusal(
+                f"{NODES} is lost, and no other node can confirm that this one owns no slots", yielding.RUNBOOK
+            )
+        step = yielding.plan_start(self._directory.assess(), own, peers, where, overdue=waited > self._patience)
+        if step.promote is None:
+            if not self._directory.has(NODES) and (text := yielding.recover_identity(peers, where)):
+                replace_file(self._directory.path(PROTECTED), text, mode=0o640)
+            return step.message
+        if waited - self._requested >= FAILOVER_SECONDS:
+            self._requested = waited
+            try:
+                self._fleet.client(step.promote).call("CLUSTER", "FAILOVER", step.option)
+            except ValkeyError as error:
+                raise Refusal(f"{step.message}, which failed ({error})", yielding.RUNBOOK) from error
+        raise Refusal(step.message, yielding.RUNBOOK)
+
+    def _read_own_view(self) -> View | None:
+        try:
+            text = read_text(self._directory.path(NODES))
+        except UnicodeDecodeError:
+            return None
+        return None if identity.problem(text) else identity.view_of(text)
+
+    def _query(self, endpoint: Endpoint) -> yielding.Peer | None:
+        try:
+            client = self._fleet.client(endpoint)
+            server, view = parse_server(client.call("INFO")), parse_nodes(client.call("CLUSTER", "NODES"))
+        except ValkeyError:
+            self._fleet.drop(endpoint)
+            return None
+        # While it loads, a replica reports neither its role nor its keys.
+        return None if server.loading else yielding.Peer(view, server)
 
 
 def trim_zeros(path: str) -> int:
@@ -141,47 +295,72 @@ class Member:
     def __init__(self, settings: Mapping[str, str]) -> None:
         with open(GROUP, encoding="utf-8") as stream:
             declared = json.load(stream)
-        self._settings, self._name = settings, declared["name"]
+        self._settings, self._name, self._directory = settings, declared["name"], DataDirectory(settings)
         self._node, *self._nodes = endpoints([declared["node"], *declared["nodes"]])
         self._fleet = Fleet(login(settings, declared["sentinel_port"]))
 
-    def _path(self, name: str) -> str:
-        return os.path.join(self._settings["dir"], name)
-
-    def prepare_server(self, complete: bool) -> None:
-        """Wait until the server can start, and generate its configuration. complete: every acknowledged write is on disk."""
-        primary = self._await_primary(complete)
+    def prepare_server(self) -> None:
+        """Wait until the server can start, and generate its configuration."""
+        primary = wait(self._choose_primary, ATTEMPT_SECONDS)
         print("Starting as the primary." if primary == self._node else f"Starting as a replica of {primary}.")
         text = f"include /etc/valkey/valkey-{self._node.port}.conf\n"
         text += "" if primary == self._node else f"replicaof {primary.address} {primary.port}\n"
         replace_file(f"/run/valkey-{self._node.port}/valkey.conf", text, mode=0o600)
-        # A full disk must not prevent a restart.
-        if not os.path.exists(self._path(startup.MEMBER)):
-            replace_file(self._path(startup.MEMBER), "", mode=0o640)
-        with contextlib.suppress(FileNotFoundError):
-            os.unlink(self._path(startup.FORCE))
-            sync(self._settings["dir"])
 
-    def _await_primary(self, complete: bool) -> Endpoint:
-        deadline, logged = time.monotonic() + ATTEMPT_SECONDS, ""
-        while True:
-            member, forced = (os.path.exists(self._path(name)) for name in (startup.MEMBER, startup.FORCE))
-            try:
-                found = observe(self._fleet, self._nodes)
-                return replication.primary_at_start(
-                    found, self._node, complete=complete, empty=not member, forced=forced
+    def _choose_primary(self, waited: float) -> Endpoint:
+        group, disk = observe(self._fleet, self._nodes), self._directory.assess()
+        return replication.primary_at_start(
+            group,
+            self._node,
+            complete=yielding.is_current(disk, group, self._node, waited),
+            empty=disk.lost or not self._directory.has(startup.MEMBER),
+            forced=self._directory.has(startup.FORCE),
+        )
+
+    def finish_start(self) -> None:
+        """Record that the server has run, and supervise its first synchronization in the background unless it was forced."""
+        if not self._directory.has(startup.FORCE) and os.fork() == 0:
+            self._supervise(int(os.environ["MAINPID"]))
+            return
+        if (
+            self._settings.get("appendonly") != "yes"
+            and yielding.is_persistent(self._settings)
+            and not self._directory.list_data_files()
+        ):
+            # Otherwise, a crash before the first snapshot would look like a lost file and block the next start.
+            self._directory.create_empty_snapshot()
+        if not self._directory.has(startup.MEMBER):
+            replace_file(self._directory.path(startup.MEMBER), "", mode=0o640)
+        self._directory.remove(startup.FORCE)
+
+    def _supervise(self, pid: int) -> None:
+        """Stop a replica if its primary fails before their first synchronization. systemd restarts it, and it waits again.
+
+        Sentinel would promote it however little data it has: -1 seconds without a link pass sentinelSelectReplica (Valkey 8.1).
+        """
+        limit = re.search(r"down-after-milliseconds \S+ (\d+)", read_text(SENTINEL_SETTINGS))
+        # Half of Sentinel's timeout leaves time to stop.
+        options = replace(self._fleet.options, timeout=int(limit[1]) / 2000 if limit else ANSWER_SECONDS)
+        upstream = ""
+        while os.path.exists(f"/proc/{pid}"):
+            if server := query_server(self._node, replace(options, timeout=ANSWER_SECONDS)):
+                if server.has_synchronized:
+                    return
+                upstream = server.upstream
+            if upstream and not query_server(*endpoints([upstream]), options):
+                print(
+                    f"Stopping, so that Sentinel cannot promote this replica: {upstream} failed before it was in sync."
                 )
-            except Refusal as error:
-                if time.monotonic() > deadline:
-                    raise
-                if error.problem != logged:
-                    logged = error.problem
-                    print(f"Waiting: {logged}.", flush=True)
+                os.kill(pid, signal.SIGTERM)
+                return
             time.sleep(POLL_SECONDS)
 
     def prepare_sentinel(self) -> None:
         """Generate the Sentinel configuration file."""
-        path, myself = self._path(startup.STATE), Endpoint(self._node.address, self._fleet.options.sentinel_port)
+        path, myself = (
+            self._directory.path(startup.STATE),
+            Endpoint(self._node.address, self._fleet.options.sentinel_port),
+        )
         with open(SENTINEL_SETTINGS, encoding="utf-8") as stream:
             text = startup.sentinel_file(stream.read(), read_text(path), self._name, self._nodes, myself)
         replace_file(path, text, mode=0o600)
@@ -200,31 +379,33 @@ def starting(settings: Mapping[str, str]) -> None:
     for path in glob.glob(os.path.join(settings["dir"], "*", "*.incr.aof")):
         if removed := trim_zeros(path):
             print(f"Removed {removed} null bytes from the end of {path}.", flush=True)
-    mark = os.path.join(settings["dir"], MARK)
-    whole = yielding.kept_everything(settings, shut_down=os.path.exists(mark))
-    nodes = read_text(os.path.join(settings["dir"], NODES))
-    if not clustered:
-        Member(settings).prepare_server(whole)
-    elif not whole and not identity.problem(nodes) and (successors := yielding.successors(identity.view_of(nodes))):
-        print(
-            "This primary may have lost recent writes. Delaying startup until a replica has been promoted.", flush=True
-        )
-        print(wait(successors, settings))
-    with contextlib.suppress(FileNotFoundError):
-        os.unlink(mark)
-        sync(settings["dir"])
+    if clustered:
+        ClusterNode(settings).await_start()
+    else:
+        Member(settings).prepare_server()
+    DataDirectory(settings).remove(MARK)
+
+
+def stopping(settings: Mapping[str, str]) -> None:
+    """Record the replication position, which shows at the next start whether a replica is behind. Raises Refusal, OSError."""
+    # systemd also runs this step after the server has died.
+    if "MAINPID" in os.environ and (server := query_server(own_endpoint(settings), login(settings))):
+        DataDirectory(settings).write_shutdown(yielding.Shutdown(server.replication_id, server.offset))
 
 
 def stopped(settings: Mapping[str, str]) -> None:
-    """Create the marker file if the server shut down cleanly. Raises OSError."""
+    """Complete the record if the server shut down cleanly. Raises OSError."""
     if (os.environ.get("EXIT_CODE"), os.environ.get("EXIT_STATUS")) == ("exited", "0"):
-        replace_file(os.path.join(settings["dir"], MARK), "", mode=0o640)
+        directory = DataDirectory(settings)
+        directory.write_shutdown(replace(directory.read_shutdown(), files=directory.list_data_files()))
 
 
 def main() -> int:
     """Run the script and return the exit status."""
     steps: dict[str, Callable[[Mapping[str, str]], None]] = {
         "starting": starting,
+        "started": lambda settings: Member(settings).finish_start(),
+        "stopping": stopping,
         "stopped": stopped,
         "sentinel": lambda settings: Member(settings).prepare_sentinel(),
         "spare": lambda settings: Member(settings).require_spare_sentinel(),
@@ -238,7 +419,7 @@ def main() -> int:
             steps[step](parse_config(stream.read(), path))
     except (Refusal, OSError) as error:
         print(f"valkey-yield {step}: {error}", file=sys.stderr)
-        return 1
+        return os.EX_TEMPFAIL if step == "starting" and isinstance(error, Refusal) else 1
     return 0
 
 

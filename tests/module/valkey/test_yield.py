@@ -68,13 +68,11 @@ def test_primary_does_not_wait_for_a_replica_that_has_restarted_too(servers: Val
 
 
 @pytest.mark.parametrize("servers", ["8.1"], indirect=True)
-def test_an_orderly_end_excuses_one_start_and_no_wait_is_endless(servers: ValkeyServers) -> None:
+def test_primary_with_data_does_not_wait_forever_for_its_replica(servers: ValkeyServers) -> None:
     port = owner(servers)
     # Nobody is left to elect.
     for one in servers.ports:
         servers.kill(one)
-    step(servers, port, "stopped", EXIT_CODE="exited", EXIT_STATUS="0")
-    assert step(servers, port, "starting") == ""
     assert "Starting with the local data" in step(servers, port, "starting")
 
 
@@ -85,8 +83,7 @@ def test_server_keeps_its_identity_when_nodes_conf_moves(servers: ValkeyServers)
     servers.settings = {**SETTINGS, "cluster-config-file": "cluster/nodes.conf"}
     for _start in range(2):
         servers.kill(port)
-        with (directory / "valkey.conf").open("a") as stream:
-            stream.write("appendfsync always\n")
+        (directory / "force-start").touch()
         step(servers, port, "starting")
         servers.start(port)
         servers.wait(port)

@@ -41,6 +41,13 @@ def test_nothing_to_do() -> None:
     assert "owns no slots" in failover.decide(view(), SERVERS, "planned", away_from="ddd").reason
 
 
+def test_forced_failover_rejects_a_replica_that_is_behind_another() -> None:
+    servers = {"ddd": replace(UP, link_up=False), "eee": replace(UP, link_up=False, offset=101)}
+    with pytest.raises(Refusal, match=r"lacks data that 10\.0\.0\.3:7002 holds"):
+        failover.decide(view(), servers, "takeover", target="ddd")
+    assert failover.decide(view(), servers, "takeover", target="eee").promote == "eee"
+
+
 def test_the_replica_that_received_most_takes_over() -> None:
     servers = {**SERVERS, "eee": replace(UP, offset=101)}
     assert failover.decide(view(), servers, "planned", away_from="aaa").promote == "eee"

@@ -16,6 +16,8 @@ from ..connection import Endpoint
 
 # Files in the data directory: the Sentinel state, a marker that the server has run before, and a one-time override that accepts data loss.
 STATE, MEMBER, FORCE = "sentinel.conf", "member", "force-start"
+# Allows a node of a new cluster to start once although no other node answers.
+FIRST = "first-start"
 _MONITOR = re.compile(r"^sentinel monitor \S+ (\S+) (\d+) \d+$", re.MULTILINE)
 _EPOCHS = re.compile(r"^sentinel (?:config|leader|current)-epoch .*$", re.MULTILINE)
 

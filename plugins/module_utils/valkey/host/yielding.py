@@ -1,59 +1,175 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Decide whether a restarting primary must wait for its replica to be promoted. No I/O.
+"""Decide whether a starting primary must hand over to a replica, in both modes. No I/O.
 
-With `appendfsync everysec`, a server acknowledges and replicates writes that are still buffered in memory during an fsync
-(flushAppendOnlyFile in aof.c, Valkey 8.1). If it is killed and restarts before the failure is detected, it remains the primary,
-and its replicas discard writes that WAIT had confirmed (findings/valkey_restart_loses_confirmed_writes.sh).
+A primary that restarts before its failure is detected remains the primary, and its replicas replace their data with whatever it
+loaded. Its own files cannot show that they are current: they may have been truncated or reverted along with every marker, and
+a kill loses buffered writes (findings/valkey_restart_loses_confirmed_writes.sh). A replica that still has its data in memory
+is therefore preferred, unless it is known to be behind.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 
-from ..topology import Node, View
+from ...refusal import Refusal
+from ..connection import Endpoint
+from ..replication import Group
+from ..topology import Node, Server, View
+from .identity import Reported, rebuilt
 
+RUNBOOK = "See docs/runbooks/valkey-instance.md."
 # A majority detects a failed primary within 1.5 node timeouts, and the election takes another second or two.
 TIMEOUTS = 2
 ELECTION_SECONDS = 3
-# With fewer primaries, the survivors cannot form a majority.
-VOTERS = 3
+# With the default timeouts, neither an election nor Sentinel promotes a replica that was disconnected for much longer.
+STALE_SECONDS = 60
+# Sentinel's first two attempts at a failover have ended by then.
+SENTINEL_SECONDS = 40
 
 
-def kept_everything(settings: Mapping[str, str], *, shut_down: bool) -> bool:
-    """Return whether every acknowledged write was persisted to disk.
+@dataclass(frozen=True)
+class Shutdown:
+    """The record of a clean shutdown.
 
-    settings: the parsed configuration file. shut_down: whether the last shutdown was clean.
+    replication_id and offset: the position just before it, if the server answered. files: the size of each data file after it.
     """
-    appending = settings.get("appendonly") == "yes"
-    if shut_down:
-        return appending or settings.get("save") != ""
-    return appending and settings.get("appendfsync") == "always" and settings.get("no-appendfsync-on-rewrite") != "yes"
+
+    replication_id: str = ""
+    offset: int = 0
+    files: Mapping[str, int] | None = None
 
 
-def successors(view: View) -> tuple[Node, ...]:
-    """Return the replicas eligible to replace a server, if it owns slots. view is the server's parsed nodes.conf."""
-    if not view.myself.slots or len(view.primaries) < VOTERS:
-        return ()
-    return tuple(node for node in view.replicas_of(view.myself.id) if not node.failed)
+@dataclass(frozen=True)
+class Disk:
+    """What a stopped server has on disk.
 
-
-def outcome(replicas: Mapping[str, Mapping[str, str]], settings: Mapping[str, str]) -> str:
-    """Return why the wait is over, or an empty string if it is not.
-
-    replicas maps each candidate's endpoint to its INFO REPLICATION fields, which are absent if it is unreachable.
-    A replica that has not been connected since it started is too stale for an election, unless the validity factor is 0
-    (clusterHandleReplicaFailover in Valkey 8.1).
+    lost: data is known to be missing. age: seconds since the last write to a data file, or None if there is none to rely on.
     """
-    for endpoint, info in replicas.items():
-        if info.get("role") == "master" and info["second_repl_offset"] != "-1":
-            return f"The replica {endpoint} has been promoted, and this server will replicate from it."
-    # A replica reports the role master while it loads its data, but only a promotion sets the second offset.
-    restarted = all(
-        info.get("role") == "master" or info.get("master_link_down_since_seconds") == "-1" for info in replicas.values()
-    )
-    if restarted and "0" not in (settings.get(f"cluster-{word}-validity-factor") for word in ("replica", "slave")):
-        return "All replicas have also restarted, so they cannot be elected. Starting with the local data."
-    return ""
+
+    lost: bool = False
+    age: float | None = None
+    shutdown: Shutdown = Shutdown()
+
+
+@dataclass(frozen=True)
+class Peer:
+    """A running cluster node: its CLUSTER NODES and its INFO."""
+
+    view: View
+    server: Server
+
+
+@dataclass(frozen=True)
+class Step:
+    """The next step of a starting node. With promote, send it CLUSTER FAILOVER and the option. Otherwise, start."""
+
+    message: str = ""
+    promote: Endpoint | None = None
+    option: str = "FORCE"
+
+
+def is_persistent(settings: Mapping[str, str]) -> bool:
+    """Return whether a server keeps its data across a clean restart. settings is the parsed configuration file."""
+    return settings.get("appendonly") == "yes" or settings.get("save") != ""
+
+
+def assess_disk(settings: Mapping[str, str], files: Mapping[str, int], age: float, shutdown: Shutdown) -> Disk:
+    """Classify the data files that a server would load. files: their sizes by name. age: seconds since the last write."""
+    if not is_persistent(settings):
+        return Disk()
+    if not files or shutdown.files not in (None, files):
+        return Disk(lost=True)
+    return Disk(age=age, shutdown=shutdown if shutdown.files else Shutdown())
+
+
+def may_have_more(replica: Server, disk: Disk) -> bool:
+    """Return whether a replica may hold data that the disk lacks."""
+    if not replica.has_synchronized:
+        # It has restarted too. An AOF has no replication offset, so the two copies cannot be compared.
+        return disk.lost and replica.keys > 0
+    if replica.replication_id == disk.shutdown.replication_id and replica.offset < disk.shutdown.offset:
+        return False
+    return disk.age is None or replica.link_down_seconds <= disk.age + STALE_SECONDS
+
+
+def is_current(disk: Disk, group: Group, node: Endpoint, waited: float) -> bool:
+    """Return whether no other server of a Sentinel group may have more data. waited: seconds since the start was requested."""
+    candidates = {other for one in group.sentinels.values() for other in one.candidates}
+    ahead = [server for server in group.servers.values() if may_have_more(server, disk)]
+    if waited > SENTINEL_SECONDS:
+        # Sentinel cannot promote these, for example at priority 0, and they last replicated from the run that ended cleanly.
+        ahead = [one for one in ahead if one.role == "primary" or one.replication_id != disk.shutdown.replication_id]
+    return not ahead and candidates <= {node, *group.servers}
+
+
+def find_own_entry(own: View | None, views: Sequence[View], where: Endpoint) -> Node | None:
+    """Return the most recent entry for a starting node, from its nodes.conf (own) and its peers' views.
+
+    A node that has lost its identity is found by its endpoint, because that is all that its replicas connect to.
+    """
+    identity = own.myself.id if own and (own.myself.slots or not own.alone) else ""
+    entries = [
+        node
+        for view in (*views, *([own] if own else []))
+        for node in view.members
+        if (node.id == identity if identity else (node.address, node.port) == where and not node.myself)
+    ]
+    # A primary that was replaced keeps its epoch, but loses its slots.
+    return max(entries, key=lambda node: (node.epoch, not node.slots), default=None)
+
+
+def plan_start(disk: Disk, own: View | None, peers: Mapping[Endpoint, Peer], where: Endpoint, *, overdue: bool) -> Step:
+    """Return the next step of a cluster node that is about to start. Raises Refusal while it has to wait.
+
+    own: its nodes.conf, if usable. peers: the nodes that answered. where: its endpoint. overdue: `patience` has run out.
+    """
+    views = [peer.view for peer in peers.values()]
+    me = find_own_entry(own, views, where)
+    if me is None or not me.slots:
+        replaced = own and own.myself.slots
+        return Step("A replica has been promoted, and this server will replicate from it." if replaced else "")
+    if own is None or not own.myself.slots:
+        disk = Disk(lost=True)
+    replicas = {endpoint: peer for endpoint, peer in peers.items() if peer.view.myself.primary_id == me.id}
+    listed = [node for view in (*([own] if own else []), *views) for node in view.replicas_of(me.id)]
+    known = {view.myself.id for view in views}
+    silent = {
+        node.id: node.endpoint
+        for node in listed
+        # A replica that was removed from the cluster is still listed in an older nodes.conf.
+        if node.id not in known and (not views or any(node.id in view.by_id for view in views))
+    }
+    failed = {node.id for view in views for node in view.members if node.failed}
+    ahead = [endpoint for endpoint, peer in replicas.items() if may_have_more(peer.server, disk)]
+    if silent and disk.lost and not ahead:
+        names = ", ".join(sorted(silent.values()))
+        raise Refusal(f"This primary has lost data, and starting it would wipe the unreachable {names}", RUNBOOK)
+    if silent.keys() - failed and not overdue:
+        raise Refusal(f"The replica {min(silent.values())} is unreachable and may have more data", RUNBOOK)
+    if not ahead:
+        return Step("The replicas have no newer data or cannot be elected. Starting with the local data.")
+    best = max(ahead, key=lambda endpoint: _rank(replicas[endpoint]))
+    # A takeover needs no majority. It is safe while this primary is down, unless an unreachable replica has been elected.
+    option = "TAKEOVER" if overdue and not silent else "FORCE"
+    return Step(f"The replica {best} may have more data than this primary, and must be promoted first", best, option)
+
+
+def recover_identity(peers: Mapping[Endpoint, Peer], where: Endpoint) -> str:
+    """Return the nodes.conf for a node that has lost it, or an empty string if the node is new or still owns slots.
+
+    With a new ID, the node would stay outside the cluster, and the old ID would remain as a failed member.
+    """
+    me = find_own_entry(None, [peer.view for peer in peers.values()], where)
+    if me is None or me.slots:
+        return ""
+    endpoint, view = next((endpoint, peer.view) for endpoint, peer in peers.items() if me in peer.view.nodes)
+    return rebuilt(Reported(endpoint, view, max(node.epoch for node in view.nodes)), me)
+
+
+def _rank(peer: Peer) -> tuple[bool, int, bool, int]:
+    server = peer.server
+    return server.has_synchronized, server.offset, "nofailover" not in peer.view.myself.flags, server.keys
 
 
 def patience(settings: Mapping[str, str]) -> float:

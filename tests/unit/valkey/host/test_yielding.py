@@ -1,72 +1,117 @@
 # SPDX-License-Identifier: Apache-2.0
-"""When a primary that starts waits for its replica, and what ends the wait."""
+"""When a starting primary hands over, waits, or starts with its own data."""
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
+from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import Endpoint
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.host import yielding
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import View, parse_nodes
+from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.host.yielding import Disk, Peer, Shutdown
+from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.replication import Group, Sentinel
+from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import Server, View, parse_nodes
+from hypothesis import given
+from hypothesis import strategies as st
 
-ME, REPLICA = "a" * 40, "d" * 40
-OTHERS = (
-    f"{'b' * 40} 192.0.2.2:7001@17001 master - 0 0 2 connected 100-199",
-    f"{'c' * 40} 192.0.2.3:7001@17001 master - 0 0 3 connected 200-16383",
-)
-RESTARTED = {"role": "slave", "master_link_down_since_seconds": "-1"}
-APPENDING = {"appendonly": "yes", "appendfsync": "everysec", "save": ""}
+ME, FIRST, SECOND, VOTER = (Endpoint(f"192.0.2.{number}", 7001) for number in (1, 2, 3, 4))
+ROLES = {ME: "master - 0 0 5 connected 0-99", VOTER: "master - 0 0 2 connected 100-16383"}
+ROLES |= dict.fromkeys((FIRST, SECOND), f"slave {ME} 0 0 5 connected")
+LIVE = Server((8, 1, 1), "run", "replica", 100, link_up=False, keys=7, replication_id="x", link_down_seconds=2)
+RESTARTED = replace(LIVE, link_down_seconds=-1, offset=0)
+FILES = {"dump.rdb": 90}
+CRASHED, LOST, CLEAN = Disk(age=2), Disk(lost=True), Disk(age=2, shutdown=Shutdown("x", 100, FILES))
 
 
-def own(replica: str = "slave", slots: str = "0-99", others: tuple[str, ...] = OTHERS) -> View:
-    """Return the nodes.conf of the server that starts."""
-    me = f"{ME} 192.0.2.1:7001@17001 myself,master - 0 0 5 connected {slots}".strip()
-    return parse_nodes("\n".join([me, f"{REPLICA} 192.0.2.2:7002@17002 {replica} {ME} 0 0 5 connected", *others]))
+def view(myself: Endpoint, changes: dict[Endpoint, str] | None = None) -> View:
+    """Return a node's view. IDs are endpoints, and an empty role removes a node."""
+    roles = {node: role for node, role in {**ROLES, **(changes or {})}.items() if role}
+    return parse_nodes("\n".join(f"{n} {n}@17001 {'myself,' * (n == myself)}{role}" for n, role in roles.items()))
+
+
+def peers(
+    first: Server | None, second: Server | None, changes: dict[Endpoint, str] | None = None
+) -> dict[Endpoint, Peer]:
+    servers = {FIRST: first, SECOND: second, VOTER: LIVE}
+    return {node: Peer(view(node, changes), server) for node, server in servers.items() if server}
 
 
 @pytest.mark.parametrize(
-    ("settings", "shut_down", "kept"),
+    ("save", "files", "recorded", "lost"),
     [
-        ({}, True, True),
-        ({}, False, False),
-        ({"appendfsync": "always"}, False, True),
-        ({"appendfsync": "always", "no-appendfsync-on-rewrite": "yes"}, False, False),
-        ({"appendfsync": "always", "appendonly": "no", "save": "900 1"}, False, False),
-        ({"appendonly": "no", "save": "900 1"}, True, True),
-        ({"appendonly": "no"}, True, False),
+        ("900 1", FILES, FILES, False),
+        ("900 1", FILES, None, False),
+        ("900 1", {"dump.rdb": 89}, FILES, True),
+        ("900 1", {}, None, True),
+        ("900 1", {}, {}, True),
+        ("", {}, None, False),
     ],
 )
-def test_files_hold_every_write(settings: dict[str, str], shut_down: bool, kept: bool) -> None:
-    assert yielding.kept_everything({**APPENDING, **settings}, shut_down=shut_down) is kept
-
-
-def test_a_primary_waits_for_its_replica() -> None:
-    assert [node.id for node in yielding.successors(own())] == [REPLICA]
+def test_missing_or_altered_files_count_as_lost(save, files, recorded, lost):
+    assert yielding.assess_disk({"appendonly": "no", "save": save}, files, 1, Shutdown(files=recorded)).lost is lost
 
 
 @pytest.mark.parametrize(
-    "view",
-    [own(replica="slave,fail"), own(slots=""), own(others=OTHERS[:1])],
-    ids=["the replica has failed", "no slots", "no majority"],
-)
-def test_nobody_waits_for_an_election_that_cannot_come(view: View) -> None:
-    assert yielding.successors(view) == ()
-
-
-@pytest.mark.parametrize(
-    ("other", "settings", "expected"),
+    ("replica", "disk", "expected"),
     [
-        ({"role": "master", "second_repl_offset": "-1"}, {}, "All replicas have also restarted"),
-        ({"role": "master", "second_repl_offset": "15"}, {}, "The replica b has been promoted"),
-        (RESTARTED, {}, "All replicas have also restarted"),
-        (RESTARTED, {"cluster-replica-validity-factor": "0"}, ""),
-        ({**RESTARTED, "master_link_down_since_seconds": "2"}, {}, ""),
-        ({}, {}, ""),
+        (LIVE, CLEAN, True),
+        (replace(LIVE, offset=99), CLEAN, False),
+        (replace(LIVE, offset=0, replication_id="later"), CLEAN, True),
+        (replace(LIVE, link_down_seconds=3600), CRASHED, False),
+        (replace(LIVE, link_down_seconds=3600), Disk(age=3600), True),
+        (replace(LIVE, link_down_seconds=3600), LOST, True),
+        (RESTARTED, CRASHED, False),
+        (RESTARTED, LOST, True),
+        (replace(RESTARTED, keys=0), LOST, False),
     ],
 )
-def test_wait_lasts_while_any_replica_could_be_elected(
-    other: dict[str, str], settings: dict[str, str], expected: str
-) -> None:
-    found = yielding.outcome({"a": RESTARTED, "b": other}, settings)
-    assert found.startswith(expected) and bool(found) == bool(expected)
+def test_replica_is_preferred_unless_it_is_known_to_be_behind(replica, disk, expected):
+    assert yielding.may_have_more(replica, disk) is expected
+
+
+replicas = st.none() | st.builds(replace, st.sampled_from([LIVE, RESTARTED]), offset=st.integers(100, 102))
+
+
+@given(st.sampled_from([CRASHED, LOST, CLEAN]), st.sampled_from([None, view(ME)]), replicas, replicas, st.booleans())
+def test_start_never_erases_a_replica_that_may_have_more(disk, own, first, second, overdue):
+    try:
+        step = yielding.plan_start(disk, own, peers(first, second), ME, overdue=overdue)
+    except Refusal:
+        assert None in (first, second)
+        return
+    live = [one for one in (first, second) if one and one.has_synchronized]
+    assert step.promote or (own and not disk.lost and not live)
+    assert not live or {FIRST: first, SECOND: second}[step.promote] == max(live, key=lambda one: one.offset)
+    assert step.option == "FORCE" or (overdue and first and second)
+
+
+def test_only_a_primary_that_lost_data_waits_for_a_failed_replica():
+    running = peers(RESTARTED, None, {SECOND: f"slave,fail {ME} 0 0 5 disconnected"})
+    assert yielding.plan_start(CRASHED, view(ME), running, ME, overdue=False).promote is None
+    del running[FIRST]
+    with pytest.raises(Refusal, match="has lost data"):
+        yielding.plan_start(LOST, view(ME), running, ME, overdue=True)
+
+
+def test_the_peers_correct_an_older_nodes_conf():
+    assert yielding.plan_start(CLEAN, view(ME, {FIRST: ""}), peers(LIVE, RESTARTED), ME, overdue=False).promote == FIRST
+    replaced = {ME: "master,fail - 0 0 5 disconnected", FIRST: "master - 0 0 6 connected 0-99"}
+    assert "promoted" in yielding.plan_start(LOST, view(ME), peers(None, LIVE, replaced), ME, overdue=False).message
+
+
+def test_a_peer_that_missed_the_promotion_of_this_node_does_not_release_it():
+    earlier = {ME: f"slave {FIRST} 0 0 1 connected", FIRST: "master - 0 0 1 connected 0-99"}
+    with pytest.raises(Refusal, match="has lost data"):
+        yielding.plan_start(LOST, view(ME), peers(None, None, earlier), ME, overdue=True)
+
+
+def test_sentinel_group_does_not_wait_forever_after_a_clean_shutdown():
+    running = Group([ME, FIRST], {FIRST: LIVE}, {})
+    assert [yielding.is_current(CLEAN, running, ME, waited) for waited in (1, 50)] == [False, True]
+    assert not yielding.is_current(CRASHED, running, ME, 50)
+    hidden = Group([ME, FIRST], {}, {ME: Sentinel("shop", ME, candidates=frozenset({FIRST}))})
+    assert not yielding.is_current(CLEAN, hidden, ME, 50)
 
 
 def test_the_wait_outlasts_the_slowest_election_that_was_measured() -> None:
