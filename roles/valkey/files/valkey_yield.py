@@ -319,6 +319,7 @@ class Member:
 
     def finish_start(self) -> None:
         """Record that the server has run, and supervise its first synchronization in the background unless it was forced."""
+        # The child stays in the unit's control group, so it neither delays the start nor outlives the server.
         if not self._directory.has(startup.FORCE) and os.fork() == 0:
             self._supervise(int(os.environ["MAINPID"]))
             return
@@ -347,7 +348,7 @@ class Member:
                 if server.has_synchronized:
                     return
                 upstream = server.upstream
-            if upstream and not query_server(*endpoints([upstream]), options):
+            if upstream and not query_server(endpoints([upstream])[0], options):
                 print(
                     f"Stopping, so that Sentinel cannot promote this replica: {upstream} failed before it was in sync."
                 )

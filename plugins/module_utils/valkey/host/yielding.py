@@ -129,7 +129,8 @@ def plan_start(disk: Disk, own: View | None, peers: Mapping[Endpoint, Peer], whe
     if me is None or not me.slots:
         replaced = own and own.myself.slots
         return Step("A replica has been promoted, and this server will replicate from it." if replaced else "")
-    if own is None or not own.myself.slots:
+    # Either nodes.conf predates this node's promotion, or nothing at all is left.
+    if (own and not own.myself.slots) or (own is None and disk.age is None):
         disk = Disk(lost=True)
     replicas = {endpoint: peer for endpoint, peer in peers.items() if peer.view.myself.primary_id == me.id}
     listed = [node for view in (*([own] if own else []), *views) for node in view.replicas_of(me.id)]
@@ -147,6 +148,10 @@ def plan_start(disk: Disk, own: View | None, peers: Mapping[Endpoint, Peer], whe
         raise Refusal(f"This primary has lost data, and starting it would wipe the unreachable {names}", RUNBOOK)
     if silent.keys() - failed and not overdue:
         raise Refusal(f"The replica {min(silent.values())} is unreachable and may have more data", RUNBOOK)
+    if not ahead and own is None and not disk.lost:
+        raise Refusal(
+            "This primary has its data, but nodes.conf is unusable", "Run site.yml --tags valkey to rebuild it."
+        )
     if not ahead:
         return Step("The replicas have no newer data or cannot be elected. Starting with the local data.")
     best = max(ahead, key=lambda endpoint: _rank(replicas[endpoint]))

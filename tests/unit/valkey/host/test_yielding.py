@@ -78,7 +78,7 @@ def test_start_never_erases_a_replica_that_may_have_more(disk, own, first, secon
     try:
         step = yielding.plan_start(disk, own, peers(first, second), ME, overdue=overdue)
     except Refusal:
-        assert None in (first, second)
+        assert None in (first, second, own)
         return
     live = [one for one in (first, second) if one and one.has_synchronized]
     assert step.promote or (own and not disk.lost and not live)
@@ -92,6 +92,11 @@ def test_only_a_primary_that_lost_data_waits_for_a_failed_replica():
     del running[FIRST]
     with pytest.raises(Refusal, match="has lost data"):
         yielding.plan_start(LOST, view(ME), running, ME, overdue=True)
+
+
+def test_a_lost_nodes_conf_does_not_make_a_restarted_replica_preferable_to_intact_data():
+    with pytest.raises(Refusal, match="has its data"):
+        yielding.plan_start(CRASHED, None, peers(RESTARTED, RESTARTED), ME, overdue=True)
 
 
 def test_the_peers_correct_an_older_nodes_conf():
