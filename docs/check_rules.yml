@@ -54,7 +54,7 @@ PostgreSQL and Patroni:
   replay_paused: [warning, "WAL replay is not paused."]
   pending_restart: [warning, "No parameter change is pending a restart."]
   setting_drift: [warning, "All parameters match the inventory, with no `ALTER SYSTEM` overrides."]
-  slot_active: [warning, "All replication slots are active."]
+  slot_active: [warning, "All replication slots are active, except the copies that Patroni keeps on replicas."]
   slot_usable: [critical, "No replication slot has been invalidated."]
   slot_lag: [warning, "Every logical slot is less than 256 MiB behind."]
   slot_missing: [warning, "Each declared logical slot exists on every promotable member."]

@@ -1,24 +1,29 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Members of the real Patroni with etcd on loopback, for upgrades of PostgreSQL, and a stand-in for systemd that runs them."""
+"""Members of the real Patroni with etcd on loopback, and a stand-in for systemd that runs them."""
 
 from __future__ import annotations
 
+import json
 import os
 import pwd
+import re
 import shutil
+import signal
 import subprocess
 import tempfile
 import time
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
+import jinja2
 import psycopg
 import yaml
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.programs import collection
 from etcd_servers import Etcd
 from ports import free_ports
-from postgresql_releases import lay_out, unpack
+from postgresql_releases import ROOT, lay_out, unpack
 from run_module import run_module
 
 USER = "postgres" if os.geteuid() == 0 else pwd.getpwuid(os.geteuid()).pw_name
@@ -39,7 +44,9 @@ runs() {{ grep -qs '^State:.[^Z]' "/proc/$pid/status"; }}
 case $verb in
   start|enable-now)
     runs && exit
-    {environment} setsid {as_user} {python} -m patroni "$home/config.yml" >>"$home/log" 2>&1 </dev/null &
+    # The file `before` stands for ExecStartPre, which systemd repeats until it succeeds.
+    {environment} setsid {as_user} sh -c 'until [ ! -e "$1/before" ] || sh "$1/before" "$0"; do sleep 0.5; done
+      exec "$0" -m patroni "$1/config.yml"' {python} "$home" >>"$home/log" 2>&1 </dev/null &
     echo $! >"$home/pid" ;;
   stop|disable-now)
     runs || exit 0
@@ -79,7 +86,9 @@ class Cluster:
 
     def __init__(self, folder: Path, names: Sequence[str], versions: tuple[int, int], wal_level: str) -> None:
         self.folder, self.names, self.versions, self._wal_level = folder, tuple(names), versions, wal_level
-        self.programs = {version: lay_out(RELEASES[version], version, folder / str(version)) for version in versions}
+        self.programs = {
+            version: lay_out(RELEASES[version], version, folder / str(version)) for version in set(versions)
+        }
         python = unpack("trixie", "patroni", "python3-psycopg2", "python3-etcd")
         self.etcd = Etcd(folder / "etcd")
         self.etcd.found(["e1"])
@@ -144,7 +153,7 @@ class Cluster:
             "bin_dir": str(self.programs[version]), "pgpass": str(home / "pgpass"), "use_unix_socket": True, "use_unix_socket_repl": True,
             "authentication": {kind: {"username": user, "password": "secret"} for kind, user in users.items()},
             "parameters": {"unix_socket_directories": str(home)},
-            "pg_hba": [f"local all {USER} trust", f"local replication {USER} trust", "local replication replicator trust",
+            "pg_hba": [f"local all {USER},postgres trust", f"local replication {USER} trust", "local replication replicator trust",
                        "host replication replicator 127.0.0.1/32 trust", "host postgres rewinder 127.0.0.1/32 trust",
                        "host all all 127.0.0.1/32 trust"],
         }  # fmt: skip
@@ -175,6 +184,82 @@ class Cluster:
     def stop(self, name: str) -> None:
         """End a member's Patroni in good order."""
         subprocess.run([self._systemctl, "stop", name], check=True)
+
+    def deploy(self) -> None:
+        """Add what the role configures for an existing cluster: the helpers that run before Patroni, and the bootstrap method."""
+        templates = ROOT / "roles/patroni/templates"
+        programs = re.findall(r"(?m)^ExecStartPre=.*/programs/(\S+)", (templates / "holdfast.conf.j2").read_text())
+        for program in programs:
+            for path, text in collection.folder_of(program).items():
+                (self.folder / program / path).parent.mkdir(parents=True, exist_ok=True)
+                (self.folder / program / path).write_text(text)
+        section = re.search(r"(?ms)^  initdb:.*?\n(.*?)^postgresql:", (templates / "config.yml.j2").read_text())
+        assert section
+        method = yaml.safe_load(jinja2.Template(section[1]).render()) or {}
+        for name in self.names:
+            home = self.folder / name
+            peers = {other: self.rest(other)["url"] for other in self.names if other != name}
+            (home / "settings.json").write_text(json.dumps({"peers": peers, "run_dir": str(home)}))
+            commands = [f'"$1" {self.folder / program} {home}/config.yml {home}/settings.json' for program in programs]
+            (home / "before").write_text(" && ".join(commands))
+            config = yaml.safe_load((home / "config.yml").read_text())
+            (home / "config.yml").write_text(yaml.safe_dump({**config, "bootstrap": config["bootstrap"] | method}))
+
+    def _list_directories(self, name: str) -> tuple[Path, Path]:
+        return self.folder / name / str(self.versions[0]) / "lab", self.wal_dir(name)
+
+    def _signal(self, names: Sequence[str], number: int) -> None:
+        """Signal Patroni and PostgreSQL, whose processes all work in the data directory."""
+        pids = [int((self.folder / name / "pid").read_text()) for name in names]
+        for process in Path("/proc").glob("[0-9]*"):
+            with suppress(OSError):
+                if (process / "cwd").readlink() in [self._list_directories(name)[0] for name in names]:
+                    pids.append(int(process.name))
+        for pid in pids:
+            with suppress(ProcessLookupError):
+                os.kill(pid, number)
+
+    def kill(self, *names: str) -> None:
+        """End members at the same moment, as if their hosts had lost power."""
+        self._signal(names, signal.SIGSTOP)
+        self._signal(names, signal.SIGKILL)
+        for name in names:
+            self.stop(name)
+            # After a reboot, no process would have this PID.
+            (self._list_directories(name)[0] / "postmaster.pid").unlink()
+
+    def take_snapshot(self, name: str) -> None:
+        """Take a crash-consistent copy of a running member's data."""
+        self._signal([name], signal.SIGSTOP)
+        for path in self._list_directories(name):
+            subprocess.run(["cp", "-a", path, f"{path}.snapshot"], check=True)
+        self._signal([name], signal.SIGCONT)
+
+    def wipe(self, name: str) -> None:
+        """Delete a stopped member's data."""
+        for path in self._list_directories(name):
+            shutil.rmtree(path)
+
+    def revert(self, name: str) -> None:
+        """Replace a stopped member's data with its snapshot."""
+        self.wipe(name)
+        for path in self._list_directories(name):
+            Path(f"{path}.snapshot").rename(path)
+        (self._list_directories(name)[0] / "postmaster.pid").unlink()
+
+    def read_log(self, name: str) -> str:
+        """Return what a member has logged."""
+        log = self.folder / name / "log"
+        return log.read_text() if log.exists() else ""
+
+    def read_key(self, name: str) -> Any:
+        """Return the JSON value of one of Patroni's keys, or an empty dict."""
+        found = self.etcd.control("--user=root:secret", "get", "--print-value-only", f"/service/lab/{name}")
+        return json.loads(found.stdout or "{}")
+
+    def delete_keys(self) -> None:
+        """Delete all of Patroni's keys."""
+        assert self.etcd.control("--user=root:secret", "del", "--prefix", "/service/").returncode == 0
 
     def rest(self, name: str) -> dict[str, str]:
         """Return how modules reach a member's Patroni."""
@@ -239,4 +324,7 @@ def members(names: Sequence[str], versions: tuple[int, int], wal_level: str = "r
         yield found
     finally:
         found.close()
+        for name in names:
+            # pytest shows this if the test has failed.
+            print(name, *found.read_log(name).splitlines()[-60:], sep="\n")
         shutil.rmtree(folder)

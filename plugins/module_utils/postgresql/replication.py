@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from ..findings import Finding, by_severity
+from ..patroni.slots import to_slot_name
 from .state import TRANSIENT_SLOTS, PatroniView, Server, StandbyNames, WalSender, parse_standby_names
 
 MEBIBYTE = 1024 * 1024
@@ -67,8 +68,9 @@ REMEDIES = {
     "synchronous_standbys": "Recover the replicas and check the Patroni log. Do not set synchronous_standby_names manually.",
     "synchronous_commit": "Remove the synchronous_commit override. It allows commits to be acknowledged before they reach a standby.",
     "commits_can_end": "Bring a listed standby back online, or wait for Patroni to remove the failed standbys from the list.",
-    "slot_usable": "If a cluster member uses the slot, run patronictl reinit. Otherwise, recreate the slot and resync its consumer.",
-    "slot_active": "Reconnect the consumer or drop the slot. An inactive slot retains WAL until the disk is full.",
+    "slot_usable": "A running member's slot is recreated within a minute (see journalctl -u patroni-follow). "
+    "If the member cannot catch up, run patronictl reinit. For any other slot, recreate it and resync its consumer.",
+    "slot_active": "Reconnect the consumer, or run SELECT pg_drop_replication_slot('NAME') on that member. An inactive slot retains WAL.",
     "slot_retained_wal": "Make sure the consumer catches up, or drop the slot. Use max_slot_wal_keep_size to limit retained WAL.",
     "slot_lag": "Check that the consumer is keeping up and acknowledging the changes it receives.",
     "slot_missing": "Run site.yml and check this member's Patroni log. A failover to this member would lose the slot's position.",
@@ -106,11 +108,11 @@ def check(
         findings += _replicas(primary, servers, patroni, limits)
         findings += _synchronous(primary, patroni, declared)
         findings += _rewind_rights(primary, declared)
-        findings += _slots(primary, limits)
         findings += _logical_slots(primary, servers, patroni, declared.logical_slots)
         findings += _archiver(primary, limits)
         findings += _ages(primary, limits)
     for server in servers:
+        findings += _slots(server, _expected_copies(server, primary, patroni, declared), limits)
         findings += _each_server(server)
     return by_severity(findings)
 
@@ -342,17 +344,32 @@ def _rewind_rights(primary: Server, declared: Declared) -> Iterator[Finding]:
         )
 
 
-def _slots(primary: Server, limits: Limits) -> Iterator[Finding]:
-    for slot in primary.slots:
-        where = f"{primary.name}, slot {slot.name}"
-        if slot.wal_status in ("lost", "unreserved"):
+def _expected_copies(
+    server: Server, primary: Server | None, patroni: PatroniView | None, declared: Declared
+) -> set[str]:
+    """Return the slots that Patroni keeps on a replica for a failover. They are inactive until then."""
+    if server is primary:
+        return set()
+    members = [*declared.members, *(member.name for member in (patroni.cluster.members if patroni else ()))]
+    return {*map(to_slot_name, members), *(patroni.slots if patroni else ()), *(declared.logical_slots or ())}
+
+
+def _slots(server: Server, copies: Collection[str], limits: Limits) -> Iterator[Finding]:
+    for slot in server.slots:
+        where, is_copy = f"{server.name}, slot {slot.name}", slot.name in copies
+        # slot_missing reports an invalidated copy of a logical slot.
+        if slot.wal_status in ("lost", "unreserved") and not (is_copy and slot.kind == "logical"):
             yield _broken("slot_usable", "critical", where, f"WAL {slot.wal_status}", "WAL reserved or extended")
-        if not slot.active:
+        if not slot.active and not is_copy:
             yield _broken("slot_active", "warning", where, f"inactive {slot.kind} slot", "active")
-        retained = None if slot.restart_lsn is None else max(0, primary.lsn - slot.restart_lsn)
+        retained = None if slot.restart_lsn is None else max(0, server.lsn - slot.restart_lsn)
         yield from _over("slot_retained_wal", where, retained, limits.retained_wal_bytes, "bytes of WAL retained")
         # Consumers confirm only every few seconds, so use the higher replica lag threshold.
-        if slot.confirmed_lsn is not None and (lag := primary.lsn - slot.confirmed_lsn) >= limits.lag_bytes[1]:
+        if (
+            not is_copy
+            and slot.confirmed_lsn is not None
+            and (lag := server.lsn - slot.confirmed_lsn) >= limits.lag_bytes[1]
+        ):
             yield _broken("slot_lag", "warning", where, f"{lag:,} bytes unconfirmed", f"under {limits.lag_bytes[1]:,}")
 
 

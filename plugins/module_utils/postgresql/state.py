@@ -112,11 +112,12 @@ class Server:
 
 @dataclass(frozen=True)
 class PatroniView:
-    """Patroni's /cluster and the part of /config that replication depends on."""
+    """Patroni's /cluster and the part of /config that replication depends on. slots names the permanent slots."""
 
     cluster: Cluster
     synchronous_mode: str = "off"
     synchronous_node_count: int = 1
+    slots: tuple[str, ...] = ()
 
     @property
     def standby_cluster(self) -> bool:
@@ -212,6 +213,7 @@ def patroni_from_rest(cluster: Any, config: Mapping[str, Any]) -> PatroniView:
         cluster=parse_cluster(cluster),
         synchronous_mode=normalize_mode(config.get("synchronous_mode", False)),
         synchronous_node_count=int(config.get("synchronous_node_count", 1)),
+        slots=tuple(config.get("slots") or ()),
     )
 
 

@@ -4,16 +4,19 @@
 A Patroni member that finds no leader sleeps for two seconds before checking again (process_unhealthy_cluster in 3.0 to 4.1), which blocks
 synchronous commits. This agent writes the same settings that Patroni would, and Patroni corrects any difference on its next HA cycle.
 On the leader, the agent writes a WAL record whenever a replica connects (see welcome()).
+On every member, it cleans up the replication slots that Patroni leaves behind (see clean_up_slots()).
 """
 
 from __future__ import annotations
 
+import functools
 import json
 import os
 import signal
 import sys
+import time
 from collections.abc import Iterator, Mapping
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, suppress
 from typing import Any
 from urllib.parse import urlsplit
 
@@ -27,8 +30,9 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.follo
     passfile_of,
     pointed_at,
 )
+from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.slots import plan_cleanup
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import session_options
-from ansible_collections.holdfast.persistence.plugins.module_utils.programs.attempts import repeated
+from ansible_collections.holdfast.persistence.plugins.module_utils.programs.attempts import attempted, repeated
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
 SETTINGS = "/etc/holdfast/patroni-follow.json"
@@ -38,6 +42,16 @@ IDLE_SECONDS = 30.0
 REST_SECONDS = 2.0
 # Members with these tags do not stream from the leader.
 OWN_WAY = ("replicatefrom", "nostream")
+# While a replica uses an invalidated slot, PostgreSQL 17 shows it as unreserved. A valid slot has that status only once its
+# safe_wal_size is used up.
+IS_INVALID = "(wal_status = 'lost' OR wal_status = 'unreserved' AND coalesce(safe_wal_size > 0, true))"
+# One statement, so that an interruption cannot leave a replica without a slot.
+RECREATE_SLOT = f"""
+SELECT pg_catalog.pg_terminate_backend(active_pid), pg_catalog.pg_drop_replication_slot(slot_name),
+  pg_catalog.pg_create_physical_replication_slot(slot_name, true)
+FROM pg_catalog.pg_replication_slots WHERE slot_name = %s AND {IS_INVALID}"""
+RECREATE_ATTEMPTS = 50
+RECREATE_PAUSE_SECONDS = 0.005
 
 
 @contextmanager
@@ -82,6 +96,33 @@ def welcome(server: Mapping[str, Any], known: frozenset[int]) -> frozenset[int]:
     return senders
 
 
+def recreate_slot(cursor: Any, name: str) -> None:
+    """Disconnect an invalidated slot's consumer and recreate the slot. Raises psycopg2.Error."""
+    # A replica reconnects faster than pg_terminate_backend() polls for the exit, so retry at shorter intervals.
+    for _attempt in range(RECREATE_ATTEMPTS):
+        with suppress(psycopg2.errors.ObjectInUse):
+            cursor.execute(RECREATE_SLOT, (name,))
+            return
+        time.sleep(RECREATE_PAUSE_SECONDS)
+    cursor.execute(RECREATE_SLOT, (name,))
+
+
+def clean_up_slots(server: Mapping[str, Any], keys: Keys) -> None:
+    """Recreate the cluster's invalidated physical slots, and drop those left by an upgrade. Raises Refusal and EtcdError."""
+    with session(server) as cursor:
+        cursor.execute(f"SELECT slot_name, slot_type, active, {IS_INVALID} FROM pg_catalog.pg_replication_slots")
+        slots, config = cursor.fetchall(), keys.get("config")
+        if config is None:
+            return
+        recreate, drop = plan_cleanup(slots, keys.list(agent.MEMBERS), json.loads(config.value))
+        for name in recreate:
+            recreate_slot(cursor, name)
+            print(f"recreated the invalidated replication slot {name}", flush=True)
+        for name in drop:
+            cursor.execute("SELECT pg_catalog.pg_drop_replication_slot(%s)", (name,))
+            print(f"dropped the replication slot {name}, which an upgrade left behind", flush=True)
+
+
 def rewrite(path: str, host: str, port: int) -> bool:
     """Set the primary in postgresql.conf and the password file, and return whether it changed."""
     with open(path, encoding="utf-8") as stream:
@@ -115,6 +156,7 @@ class Follower:
         # The last known leader, or empty until one is seen.
         self._leader = ""
         self._senders = frozenset[int]()
+        self._slot_error = ""
 
     def watch(self) -> None:
         """Handle leader changes until the watch has been idle for IDLE_SECONDS."""
@@ -128,6 +170,8 @@ class Follower:
                 self._see(self._keys, self._keys.get(agent.LEADER))
                 for found in changes:
                     self._see(self._keys, found)
+            clean_up = functools.partial(clean_up_slots, self._server, self._keys)
+            self._slot_error = attempted(clean_up, (Refusal,), "cannot clean up replication slots", self._slot_error)
         except EtcdError:
             self._keys = None
             raise

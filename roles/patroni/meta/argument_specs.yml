@@ -67,6 +67,8 @@ argument_specs:
             synchronous commits can be blocked for up to two more seconds after a failover.
           - On the leader, the agent also writes a WAL record whenever a replica connects. Otherwise, a former primary that rejoins an idle cluster might
             not accept connections until the next write.
+          - The agent also recreates the cluster's invalidated physical replication slots, which Patroni does only from version 4.1, and drops the slots
+            left by a logical upgrade.
         type: bool
         default: true
       patroni_guard:

@@ -164,6 +164,15 @@ def test_an_unused_slot_is_found(run, cluster):
     assert result["failed"]
 
 
+def test_an_unused_slot_on_a_replica_is_found(run, replica):
+    # Patroni keeps a slot for each other member on a replica.
+    for name in ("nobody", "node1"):
+        replica.query(f"SELECT pg_create_physical_replication_slot('{name}', true)")
+    result = run(fail_on="warning")
+    replica.query("SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots")
+    assert rules(result) == [("slot_active", "warning", "node2, slot nobody")]
+
+
 def test_a_failing_archiver_is_found_and_its_recovery_too(run, cluster):
     primary = cluster.primary
     primary.query("ALTER SYSTEM SET archive_command = 'false'")

@@ -175,6 +175,18 @@ SERVERS = {
         [primary(slots=(Slot("old", "logical", False, LSN - 2**30, "extended"),)), *HEALTHY[1:]],
         [("slot_active", "warning", "node1, slot old"), ("slot_retained_wal", "warning", "node1, slot old")],
     ),
+    "a logical slot left on a former primary": (
+        [*HEALTHY[:2], replica("node3", slots=(Slot("old", "logical", False, LSN, "reserved"),))],
+        [("slot_active", "warning", "node3, slot old")],
+    ),
+    "a member's slot that does not advance on a replica": (
+        [*HEALTHY[:2], replica("node3", slots=(Slot("node2", "physical", False, LSN - 2**30, "extended"),))],
+        [("slot_retained_wal", "warning", "node3, slot node2")],
+    ),
+    "a lost slot of a removed member on a replica": (
+        [*HEALTHY[:2], replica("node3", slots=(Slot("node4", "physical", False, None, "lost"),))],
+        [("slot_usable", "critical", "node3, slot node4"), ("slot_active", "warning", "node3, slot node4")],
+    ),
     "a lost slot": (
         [primary(slots=(Slot("node2", "physical", True, None, "lost"),)), *HEALTHY[1:]],
         [("slot_usable", "critical", "node1, slot node2")],

@@ -1,0 +1,32 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Which replication slots are the collection's to clean up."""
+
+from __future__ import annotations
+
+from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.config import COPY_SLOTS
+from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.slots import UPGRADE_PREFIX, plan_cleanup
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.steps import COPY
+
+MEMBERS = ["DB-1.example", "db2"]
+SLOTS = [
+    ("db_1_example", "physical", True, True),
+    ("db2", "physical", False, False),
+    ("west", "physical", False, True),
+    ("feed", "logical", False, True),
+    ("foreign", "physical", False, True),
+    (f"{COPY}_5", "logical", False, False),
+    (f"{COPY}_6", "logical", True, False),
+]
+CONFIG = {"slots": {"west": {"type": "physical"}, "feed": {"database": "shop", "plugin": "pgoutput"}}}
+
+
+def test_only_own_slots_are_cleaned_up():
+    assert plan_cleanup(SLOTS, MEMBERS, CONFIG) == (["db_1_example", "west"], [f"{UPGRADE_PREFIX}5"])
+
+
+def test_running_upgrade_keeps_its_slots():
+    assert plan_cleanup(SLOTS, [], {"ignore_slots": [COPY_SLOTS]}) == ([], [])
+
+
+def test_nothing_is_changed_in_maintenance_mode():
+    assert plan_cleanup(SLOTS, MEMBERS, {**CONFIG, "pause": True}) == ([], [])
