@@ -114,6 +114,7 @@ nav:
       - runbooks/monitoring.md
       - runbooks/no-primary.md
       - runbooks/old-transactions.md
+      - runbooks/outdated-member.md
       - runbooks/power-loss.md
       - runbooks/replica-behind.md
       - runbooks/run-interrupted.md

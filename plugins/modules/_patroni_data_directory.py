@@ -99,6 +99,11 @@ new_cluster:
   type: bool
   returned: success
   sample: false
+has_data:
+  description: Whether O(path) or any member that responds has data. If so, no member may run C(initdb).
+  type: bool
+  returned: success
+  sample: true
 parent:
   description: Parent directory of O(path), or an empty string if the parent does not exist.
   type: str
@@ -269,13 +274,14 @@ def run(params: dict) -> dict[str, object]:
         "parent": parent if os.path.isdir(parent) else "",
         "bootstrap_interrupted": abandoned_bootstrap(params) is not None,
         "new_cluster": False,
+        "has_data": True,
     }
     if directory.is_empty or result["bootstrap_interrupted"]:
         # In check mode, a new host has no certificate with which to query the members.
-        exists = os.path.exists(params["client_cert"]) and (
-            is_running(params) or running_system(params, params["peers"])
-        )
-        return {**result, "state": "empty", "new_cluster": not exists}
+        can_query = os.path.exists(params["client_cert"])
+        has_data = can_query and running_system(params, params["peers"]) is not None
+        exists = (can_query and is_running(params)) or has_data
+        return {**result, "state": "empty", "new_cluster": not exists, "has_data": has_data}
     if is_running(params):
         url = urlsplit(params["url"])
         own = Endpoint("Patroni", url.hostname, url.port, params["client_cert"])

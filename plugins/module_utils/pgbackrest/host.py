@@ -595,6 +595,8 @@ class LocalHost:
                     )
                 time.sleep(1)
             keys.clear()
+            # Without this record, patroni-start-check would conclude that etcd lost its keys, and wait for the stopped members.
+            keys.put("status", '{"optime":0}')
 
     def put_back(self, state: State) -> None:
         self.server.stop()

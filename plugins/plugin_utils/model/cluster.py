@@ -243,6 +243,7 @@ class Host:
             *only(member and self["patroni_follow"], "patroni-follow"),
             *only(member and self["patroni_guard"], "patroni-guard"),
             *only(member and self["patroni_fencing_command"], "patroni-fencing"),
+            *only(member, "patroni-start-check"),
             *only(balancer, "pgbouncer-hold", "pgbouncer-reload", "pgbouncer-renew"),
             *only(member and self.archiving, "pgbackrest-replica"),
             *only(self.runs_backup_jobs, "holdfast-backup"),
@@ -262,7 +263,11 @@ class Host:
             *only(self.runs("etcd"), "etcd.service"),
             *only(self.runs("postgresql"), "patroni.service"),
             *only("etcd-leader-away" in self.programs, "etcd-leader-away.path"),
-            *(f"{name}.service" for name in self.programs if name.startswith("patroni-")),
+            *(
+                f"{name}.service"
+                for name in self.programs
+                if name in ("patroni-follow", "patroni-guard", "patroni-fencing")
+            ),
             *only(self.runs("balancer"), "haproxy.service", "pgbouncer.service", "pgbouncer-renew.service"),
             *only(self.runs("balancer") and self["cluster_vip"], "keepalived.service"),
             *only(self.runs_pgbackrest, "pgbackrest-server.service"),

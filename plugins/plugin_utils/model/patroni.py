@@ -184,6 +184,7 @@ def _configuration(cluster: Cluster, host: Host, facts: Facts) -> Plan:
         "fencing_program": next(iter(host["patroni_fencing_command"]), ""),
         "moves_etcd_leader": "etcd-leader-away" in host.programs,
         "programs": _programs(cluster, host),
+        "start_check": _start_check(cluster, host),
         "replication_check": replication_check(cluster, host),
         "installation": {**postgresql, "data_dir": host["patroni_data_dir"]},
         "restore_options": {
@@ -407,7 +408,16 @@ def _programs(cluster: Cluster, host: Host) -> list[Plan]:
         host.program("patroni-follow", user="postgres", settings={"host": POSTGRESQL_SOCKET_DIR, "port": port}),
         host.program("patroni-guard", settings=guard),
         host.program("patroni-fencing", sensitive=True, settings=fencing),
+        _start_check(cluster, host),
     ]
+
+
+def _start_check(cluster: Cluster, host: Host) -> Plan:
+    addresses, port = cluster.addresses(host, "postgresql"), host.ports["patroni"]
+    peers = {name: url(address, port) for name, address in addresses.items() if name != host.name}
+    return host.program(
+        "patroni-start-check", user="postgres", settings={"peers": peers, "run_dir": POSTGRESQL_SOCKET_DIR}
+    )
 
 
 def _system_users(host: Host) -> list[str]:

@@ -27,10 +27,9 @@
     state: ended
   when: __patroni_data.state == 'empty'
 
-- name: cluster | Enable Patroni at boot
-  holdfast.persistence._service:
-    units: [{name: patroni.service, enabled: true}]
-  when: __patroni_data.new_cluster
+- name: cluster | Disable initdb and enable Patroni at boot, now that the cluster has data
+  ansible.builtin.include_tasks: configure.yml
+  when: (__patroni_data.new_cluster or not __patroni_data.has_data) and not ansible_check_mode
 
 - name: cluster | Check that Patroni presents the current certificate
   ansible.builtin.include_tasks: certificate.yml

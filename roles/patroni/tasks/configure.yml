@@ -66,7 +66,7 @@
       - {path: /etc/holdfast/tuning.json, content: "{{ cluster_plan.patroni.tuning | to_nice_json }}\n"}
       - path: /etc/patroni/config.yml
         template: config.yml.j2
-        vars: {certificates: "{{ __patroni_data.certificates }}"}
+        vars: {certificates: "{{ __patroni_data.certificates }}", may_bootstrap: "{{ __patroni_may_bootstrap }}"}
         group: postgres
         mode: "0640"
         sensitive: true
@@ -82,6 +82,11 @@
           - "{{ cluster_plan.tls_dir }}/both-ca.crt"
           - "{{ cluster_plan.tls_dir }}/revoked.crl"
         only_if: "{{ __patroni_start | default(true) }}"
-    programs: "{{ cluster_plan.patroni.programs if __patroni_start | default(true) else [] }}"
+    programs: "{{ cluster_plan.patroni.programs if __patroni_start | default(true) else [cluster_plan.patroni.start_check] }}"
+  vars:
+    __patroni_may_bootstrap: >-
+      {{ __patroni_start | default(true)
+         and ansible_play_hosts | map('extract', hostvars) | selectattr('__patroni_data', 'defined')
+             | map(attribute='__patroni_data.has_data', default=false) is not any }}
   register: __patroni_configured
   throttle: "{{ 1 if cluster_plan.patroni.enables_watchdog else 0 }}"

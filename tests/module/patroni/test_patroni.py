@@ -296,7 +296,7 @@ def test_data_directory(patroni: Patroni, connection: dict[str, Any], tmp_path: 
     missing = str(tmp_path / "missing")
     for arguments, new in ((beside, False), (nobody, True), ({**nobody, "client_cert": missing}, True)):
         result = run_module("_patroni_data_directory", {**arguments, "path": missing})
-        assert (result["state"], result["new_cluster"]) == ("empty", new)
+        assert (result["state"], result["new_cluster"], result["has_data"]) == ("empty", new, not new)
     assert run_module("_patroni_data_directory", {**beside, "path": ours})["state"] == "ours"
     assert "has system identifier 42" in fail_module("_patroni_data_directory", {**beside, "path": foreign})
     assert "never been managed by Patroni" in fail_module("_patroni_data_directory", {**nobody, "path": ours})

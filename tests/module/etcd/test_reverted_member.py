@@ -1,0 +1,35 @@
+# SPDX-License-Identifier: Apache-2.0
+"""An etcd member with older data does not win an election against one that has more."""
+
+from __future__ import annotations
+
+import shutil
+from pathlib import Path
+
+import pytest
+from etcd_servers import Etcd
+
+pytestmark = pytest.mark.full
+
+NAMES = ["e1", "e2", "e3"]
+
+
+def test_reverted_member_that_boots_first_loses_no_key(tmp_path: Path) -> None:
+    etcd = Etcd(tmp_path)
+    try:
+        etcd.found(NAMES)
+        initial = ",".join(f"{name}={url}" for name, url in etcd.peers.items())
+        etcd.stop("e3")
+        shutil.copytree(etcd.data("e3"), tmp_path / "snapshot")
+        etcd.start("e3", initial, "existing")
+        assert etcd.control("put", "newer", "kept").returncode == 0
+        for name in NAMES:
+            assert "kept" in etcd.control(f"--endpoints={etcd.clients[name]}", "get", "newer").stdout
+        etcd.close()
+        shutil.rmtree(etcd.data("e3"))
+        (tmp_path / "snapshot").rename(etcd.data("e3"))
+        for name in ("e3", "e1"):
+            etcd.start(name, initial, "existing")
+        assert "kept" in etcd.control(f"--endpoints={etcd.clients['e3']}", "get", "newer").stdout
+    finally:
+        etcd.close()

@@ -1,0 +1,41 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The end of the WAL, as read from the files, is the position that the server reports."""
+
+from __future__ import annotations
+
+import pytest
+from ansible_collections.holdfast.persistence.plugins.module_utils.patroni import wal
+
+pytestmark = pytest.mark.core
+
+FLUSHED = "SELECT (pg_current_wal_flush_lsn() - '0/0')::bigint"
+
+
+@pytest.mark.parametrize(
+    "statement",
+    [
+        *(f"SELECT pg_logical_emit_message(true, 'test', repeat('x', {size}))" for size in (1, 8100, 50000)),
+        "SELECT pg_logical_emit_message(true, 'test', decode(repeat('00', 9000), 'hex'))",
+        "SELECT pg_switch_wal()",
+    ],
+)
+def test_end_is_the_flushed_position(cluster, statement):
+    primary = cluster.primary
+    primary.query(statement)
+    before = primary.query(FLUSHED)
+    end = wal.read_end(primary.folder / "pg_wal")
+    # Background processes may have written more.
+    assert end.timeline == 1
+    assert before <= end.lsn <= primary.query("SELECT (pg_current_wal_insert_lsn() - '0/0')::bigint")
+
+
+def test_recycled_segments_do_not_count(cluster, replica):
+    primary = cluster.primary
+    for _ in range(3):
+        primary.query("SELECT pg_logical_emit_message(true, 'test', repeat('x', 20000)), pg_switch_wal()")
+        primary.query("CHECKPOINT")
+        replica.catch_up(primary)
+        replica.query("CHECKPOINT")
+    for server in (primary, replica):
+        replayed = replica.query("SELECT (pg_last_wal_replay_lsn() - '0/0')::bigint")
+        assert replayed <= wal.read_end(server.folder / "pg_wal").lsn <= primary.query(FLUSHED) + wal.PAGE_BYTES
