@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 from etcd_servers import Etcd
+from patroni_members import until
 
 pytestmark = pytest.mark.full
 
@@ -22,7 +23,7 @@ def test_reverted_member_that_boots_first_loses_no_key(tmp_path: Path) -> None:
         etcd.stop("e3")
         shutil.copytree(etcd.data("e3"), tmp_path / "snapshot")
         etcd.start("e3", initial, "existing")
-        assert etcd.control("put", "newer", "kept").returncode == 0
+        until(lambda: etcd.control("put", "newer", "kept").returncode == 0, "etcd has a leader", 60)
         for name in NAMES:
             assert "kept" in etcd.control(f"--endpoints={etcd.clients[name]}", "get", "newer").stdout
         etcd.close()
