@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Keep Patroni from starting on outdated data until another member is the leader. Usage: patroni-start-check CONFIG SETTINGS
+"""Keep Patroni from starting on outdated data until another member is the leader. Usage: patroni-start-check [CONFIG SETTINGS]
 
 This runs before Patroni and not in its pre_promote hook. By then, crash recovery has written new WAL at the old position, and replicas
 that stream it overwrite their own copy of the missing WAL.
@@ -24,6 +24,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.client i
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni import agent, freshness, wal
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.rest import Client, PatroniError
 
+SETTINGS = "/etc/holdfast/patroni-start-check.json"
 REQUEST_SECONDS = 2.0
 POLL_SECONDS = 0.5
 # Then `systemctl start` reports the failure, and systemd tries again.
@@ -122,7 +123,8 @@ def check(config: Mapping[str, Any], peers: Mapping[str, str], data: DataDirecto
 
 def main() -> int:
     """Return 0 if Patroni may start, or 1 if it still may not after WAIT_SECONDS."""
-    config, settings = (yaml.safe_load(Path(path).read_text(encoding="utf-8")) for path in sys.argv[1:])
+    paths = sys.argv[1:] or (agent.CONFIG, SETTINGS)
+    config, settings = (yaml.safe_load(Path(path).read_text(encoding="utf-8")) for path in paths)
     signal.signal(signal.SIGTERM, lambda _signal, _frame: sys.exit(1))
     data, override = DataDirectory(config["postgresql"]["data_dir"]), Path(settings["run_dir"], OVERRIDE)
     if not settings["peers"] or data.is_in_use():
