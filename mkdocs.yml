@@ -105,6 +105,7 @@ nav:
       - runbooks/data-gone.md
       - runbooks/disk-full.md
       - runbooks/drift.md
+      - runbooks/missing-files.md
       - runbooks/etcd-full.md
       - runbooks/etcd-member.md
       - runbooks/etcd-quorum.md
@@ -132,6 +133,7 @@ nav:
       - modules.md
       - preflight.md
       - check_rules.md
+      - preconditions.md
       - alerts.md
       - drivers.md
       - releases.md

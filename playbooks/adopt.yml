@@ -37,8 +37,10 @@
 - name: Resolve the inventory
   ansible.builtin.import_playbook: _common/resolve.yml
 
-- name: Check that etcd accepts writes
-  ansible.builtin.import_playbook: _common/check_etcd_alarms.yml
+- name: Check the preconditions
+  ansible.builtin.import_playbook: _common/preconditions.yml
+  vars:
+    __action: reconfigure
 
 - name: Acquire the run lock
   ansible.builtin.import_playbook: _common/lock.yml
@@ -145,6 +147,12 @@
     patroni_standby_cluster:
       host: "{{ hostvars[groups['standalone'][0]].cluster_plan.address }}"
       port: "{{ hostvars[groups['standalone'][0]].__adopt_checked.port }}"
+  when: not ansible_check_mode and not hostvars[groups['postgresql'][0]].__adopt_done
+
+- name: Check the preconditions for the cutover
+  ansible.builtin.import_playbook: _common/preconditions.yml
+  vars:
+    __action: promote
   when: not ansible_check_mode and not hostvars[groups['postgresql'][0]].__adopt_done
 
 # Avoid delegate_to, which connects to the wrong host if ansible_host is derived from inventory_hostname.

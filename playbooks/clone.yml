@@ -85,8 +85,10 @@
 - name: Deploy etcd
   ansible.builtin.import_playbook: _site/etcd.yml
 
-- name: Check that etcd accepts writes
-  ansible.builtin.import_playbook: _common/check_etcd_alarms.yml
+- name: Check the preconditions
+  ansible.builtin.import_playbook: _common/preconditions.yml
+  vars:
+    __action: reconfigure
   when: not ansible_check_mode
 
 - name: Configure pgBackRest

@@ -7,11 +7,13 @@
   vars:
     __playbook: demote_cluster
 
-- name: Check that etcd accepts writes
-  ansible.builtin.import_playbook: _common/check_etcd_alarms.yml
-
 - name: Acquire the run lock
   ansible.builtin.import_playbook: _common/lock.yml
+
+- name: Check the preconditions
+  ansible.builtin.import_playbook: _common/preconditions.yml
+  vars:
+    __action: restart
 
 - name: Demote the cluster to a standby
   hosts: postgresql

@@ -7,11 +7,14 @@
   vars:
     __playbook: promote_cluster
 
-- name: Check that etcd accepts writes
-  ansible.builtin.import_playbook: _common/check_etcd_alarms.yml
-
 - name: Acquire the run lock
   ansible.builtin.import_playbook: _common/lock.yml
+
+- name: Check the preconditions
+  ansible.builtin.import_playbook: _common/preconditions.yml
+  vars:
+    __action: promote
+    __exempt_members: "{{ groups['postgresql'] if __options.promote_missing_files else [] }}"
 
 - name: Promote the standby cluster
   hosts: "postgresql{{ ':!__left_out' if '__left_out' in groups else '' }}"

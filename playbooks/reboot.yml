@@ -9,6 +9,11 @@
 - name: Acquire the run lock
   ansible.builtin.import_playbook: _common/lock.yml
 
+- name: Check the preconditions
+  ansible.builtin.import_playbook: _common/preconditions.yml
+  vars:
+    __action: roll
+
 - name: Plan the reboots
   hosts: "{{ ['etcd', 'postgresql', 'balancer', 'valkey', 'backup', 'monitoring'] | select('in', groups) | join(':') }}"
   gather_facts: false

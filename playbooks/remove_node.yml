@@ -17,12 +17,14 @@
   vars:
     __playbook: remove_node
 
-- name: Check that etcd accepts writes
-  ansible.builtin.import_playbook: _common/check_etcd_alarms.yml
-  tags: [patroni]
-
 - name: Acquire the run lock
   ansible.builtin.import_playbook: _common/lock.yml
+
+- name: Check the preconditions
+  ansible.builtin.import_playbook: _common/preconditions.yml
+  vars:
+    __action: "{{ 'stop' if remove_node_host in groups['postgresql'] | default([]) else 'reconfigure' }}"
+  tags: [patroni]
 
 - name: Check that the host can be removed safely
   ansible.builtin.import_playbook: _remove_node/check.yml

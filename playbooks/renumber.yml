@@ -15,11 +15,13 @@
 - name: Validate and show the address changes
   ansible.builtin.import_playbook: _renumber/check.yml
 
-- name: Check that etcd accepts writes
-  ansible.builtin.import_playbook: _common/check_etcd_alarms.yml
-
 - name: Acquire the run lock
   ansible.builtin.import_playbook: _common/lock.yml
+
+- name: Check the preconditions
+  ansible.builtin.import_playbook: _common/preconditions.yml
+  vars:
+    __action: renumber
 
 - name: Record the previous addresses
   hosts: "all{{ ['standalone', 'application', '__left_out'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"

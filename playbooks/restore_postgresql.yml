@@ -9,6 +9,13 @@
 - name: Acquire the run lock
   ansible.builtin.import_playbook: _common/lock.yml
 
+- name: Check the preconditions
+  ansible.builtin.import_playbook: _common/preconditions.yml
+  vars:
+    __action: reconfigure
+    __precondition_hosts: postgresql
+  when: __options.restore_action != 'cleanup'
+
 - name: Restore PostgreSQL
   ansible.builtin.import_playbook: _restore_postgresql/restore.yml
 

@@ -9,12 +9,14 @@
   vars:
     __playbook: switchover
 
-- name: Check that etcd accepts writes
-  ansible.builtin.import_playbook: _common/check_etcd_alarms.yml
-  when: __options.switchover_engine == 'postgresql'
-
 - name: Acquire the run lock
   ansible.builtin.import_playbook: _common/lock.yml
+
+- name: Check the preconditions
+  ansible.builtin.import_playbook: _common/preconditions.yml
+  vars:
+    __action: switchover
+  when: __options.switchover_engine == 'postgresql'
 
 - name: Switch PostgreSQL over
   ansible.builtin.import_playbook: _switchover/postgresql.yml

@@ -11,6 +11,12 @@
 - name: Acquire the run lock
   ansible.builtin.import_playbook: _common/lock.yml
 
+- name: Check the preconditions
+  ansible.builtin.import_playbook: _common/preconditions.yml
+  vars:
+    __action: roll
+  tags: [patroni]
+
 - name: Update the apt cache
   hosts: etcd:postgresql:balancer:backup:valkey
   gather_facts: false
@@ -19,12 +25,6 @@
   any_errors_fatal: true
   tags: [always]
   tasks:
-    - name: Check for unlogged tables
-      holdfast.persistence._status:
-        query: member
-        warn: unlogged_tables
-      when: "'postgresql' in group_names and ansible_run_tags | intersect(['all', 'patroni']) | length > 0"
-
     # Refreshing the cache does not affect running services, so it does not count as a change.
     - name: Update the apt cache
       ansible.builtin.apt:
@@ -35,10 +35,6 @@
 
 - name: Update etcd
   ansible.builtin.import_playbook: _update/etcd.yml
-
-- name: Check that etcd accepts writes
-  ansible.builtin.import_playbook: _common/check_etcd_alarms.yml
-  tags: [patroni]
 
 - name: Update Patroni and PostgreSQL
   ansible.builtin.import_playbook: _update/postgresql.yml

@@ -12,14 +12,22 @@
   vars:
     __playbook: upgrade_postgresql
 
-- name: Check that etcd accepts writes
-  ansible.builtin.import_playbook: _common/check_etcd_alarms.yml
+- name: Check the preconditions
+  ansible.builtin.import_playbook: _common/preconditions.yml
+  vars:
+    __action: reconfigure
 
 - name: Acquire the run lock
   ansible.builtin.import_playbook: _common/lock.yml
 
 - name: Check the upgrade prerequisites
   ansible.builtin.import_playbook: _upgrade_postgresql/validate.yml
+
+- name: Check the preconditions for a new upgrade
+  ansible.builtin.import_playbook: _common/preconditions.yml
+  vars:
+    __action: restart
+  when: "'check_preconditions' in lookup('holdfast.persistence._decide', 'postgresql_upgrade').steps"
 
 - name: Rehearse the upgrade
   hosts: backup[0]

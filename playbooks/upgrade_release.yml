@@ -19,8 +19,13 @@
   vars:
     __mended_rules: [postgresql_release_mixed, pgbackrest_release]
 
-- name: Check that etcd accepts writes
-  ansible.builtin.import_playbook: _common/check_etcd_alarms.yml
+- name: Check the preconditions
+  ansible.builtin.import_playbook: _common/preconditions.yml
+  vars:
+    __action: roll
+    # This playbook completes the installation on a host where it was interrupted.
+    __exempt_members: >-
+      {{ groups['postgresql'] | default([]) | map('extract', hostvars) | selectattr('__release_marker.stat.exists') | map(attribute='inventory_hostname') }}
 
 - name: Plan and validate the OS upgrade
   ansible.builtin.import_playbook: _upgrade_release/plan.yml

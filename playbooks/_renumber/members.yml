@@ -14,8 +14,10 @@
         tasks_from: renumber.yml
 
 # If every member's address changed, etcd was unreachable until now.
-- name: Check that etcd accepts writes
-  ansible.builtin.import_playbook: ../_common/check_etcd_alarms.yml
+- name: Check the preconditions
+  ansible.builtin.import_playbook: ../_common/preconditions.yml
+  vars:
+    __action: renumber
 
 - name: Reconfigure Patroni with the new addresses
   hosts: postgresql

@@ -2,8 +2,10 @@
 # SPDX-License-Identifier: Apache-2.0
 # Uses the same controller files as valkey.yml. PostgreSQL and etcd allow only one password per user; see docs/rotate_passwords.md for how old and new
 # credentials overlap.
-- name: Check that etcd accepts writes
-  ansible.builtin.import_playbook: ../_common/check_etcd_alarms.yml
+- name: Check the preconditions
+  ansible.builtin.import_playbook: ../_common/preconditions.yml
+  vars:
+    __action: reconfigure
   tags: [postgresql]
 
 - name: Prepare the new PostgreSQL and etcd passwords

@@ -22,12 +22,6 @@
         quiet: true
       run_once: true
 
-    - name: Check for unlogged tables
-      holdfast.persistence._status:
-        query: member
-        warn: unlogged_tables
-      when: inventory_hostname == __asked_patroni.result.leader
-
     - name: Select a candidate and run a checkpoint
       holdfast.persistence.patroni_switchover:
         candidate: "{{ __options.switchover_candidate }}"
@@ -35,6 +29,7 @@
         other_zone: "{{ __options.switchover_other_zone }}"
         zones: "{{ cluster_plan.patroni.zones }}"
         patience: "{{ __options.switchover_patience }}"
+        ineligible: "{{ __preconditions.ineligible }}"
         prepare: true
         port: "{{ cluster_plan.ports.postgresql }}"
       register: __switchover_plan

@@ -15,6 +15,10 @@ argument_specs:
         description: Whether to promote even if the other site still accepts writes. Doing so creates two independent clusters.
         type: bool
         default: false
+      promote_missing_files:
+        description: Whether to promote even if the leader lacks an extension, library or other file that some of the data needs.
+        type: bool
+        default: false
       promote_wait:
         description: Maximum number of seconds to wait for the standby to catch up with the other site.
         type: int

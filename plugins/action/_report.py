@@ -17,6 +17,7 @@ from ansible.utils.display import Display
 
 from ..module_utils.files.content import replace_file
 from ..module_utils.findings import at_least, by_severity, to_dict, worst
+from ..module_utils.patroni.preconditions import check_members
 from ..module_utils.postgresql.sessions import Session, check_pools
 from ..module_utils.programs import folder
 from ..module_utils.programs.layout import path_of
@@ -120,6 +121,9 @@ def evaluate(seen, answers, plan, options):
     checks |= {
         f"PostgreSQL on {name}": one for name, one in zip(plan["addresses"], answers["member"], strict=True) if one
     }
+    installed = {name: one for name, one in zip(plan["addresses"], answers["requirements"], strict=True) if one}
+    checks |= {f"PostgreSQL files on {name}": one for name, one in installed.items() if not one["result"]}
+    members = {name: one["result"] for name, one in installed.items() if one["result"]}
     days = options["certificate_days_warning"], options["certificate_days_critical"]
     primary = (checks["postgresql"] or {}).get("result", {})
     sessions = [Session(**session) for session in primary.get("sessions", [])]
@@ -128,7 +132,7 @@ def evaluate(seen, answers, plan, options):
         for balancer, answer in zip(plan["addresses"], answers["pgbouncer"], strict=True)
         if answer
     }
-    return [*verdict.evaluate(seen, checks, days), *check_pools(sessions, pools)]
+    return [*verdict.evaluate(seen, checks, days), *check_pools(sessions, pools), *check_members(members)]
 
 
 def show(form, data, lines):

@@ -11,9 +11,11 @@ import json
 
 from ansible.errors import AnsibleActionFail, AnsibleConnectionFailure
 
+from ..module_utils.patroni.preconditions import ACTIONS, find_unverified
 from ..module_utils.refusal import Refusal
 from ..module_utils.status.targets import questions, single_query
 from ..plugin_utils.model.reveal import Secrets
+from ..plugin_utils.operations import preconditions
 from ..plugin_utils.remote import RemoteAction
 from ..plugin_utils.templates import plain
 from ._query import reason, rows
@@ -31,21 +33,33 @@ class ActionModule(RemoteAction):
                 "rules": {"type": "bool", "default": False},
                 "retry": {"type": "bool", "default": False},
                 "query": {"type": "str"},
-                "warn": {"type": "str"},
+                "before": {"type": "str", "choices": ACTIONS},
+                "enforce": {"type": "bool", "default": False},
+                "exempt": {"type": "list", "elements": "str", "default": []},
             }
         )
         if options["query"]:
-            return self._one(options["query"], options["warn"], task_vars)
+            return self._one(options["query"], task_vars)
         host, present = task_vars["inventory_hostname"], task_vars["ansible_play_hosts_all"]
+        if options["enforce"]:
+            return enforce(options, plain(gather_answers(task_vars, "__status", "__status_again")))
         groups = {name: [each for each in hosts if each in present] for name, hosts in task_vars["groups"].items()}
         first = {name: task_vars["hostvars"].raw_get(name).get("__status", {}) for name in present if options["retry"]}
         silent = [name for name, answer in first.items() if answer.get("errors", True)]
-        names = questions(host, groups, options["rules"], silent if options["retry"] else None)
+        names = questions(
+            host, groups, options["rules"] or bool(options["before"]), silent if options["retry"] else None
+        )
+        if options["before"]:
+            names = [name for name in names if name in preconditions.list_queries(options["before"])]
         queries, secrets = task_vars["cluster_plan"]["checks"]["queries"], Secrets(self._loader, task_vars)
         try:
             wanted = {name: secrets.reveal(queries[name]) for name in names if name in queries}
         except Refusal as error:
             raise AnsibleActionFail(str(error)) from None
+        # A member that is down or behind does not know everything that the primary's data needs.
+        members = preconditions.select_results(gather_answers(task_vars, "__status"), "requirements") if first else {}
+        if unverified := find_unverified(members, host):
+            wanted["requirements"] = plain({**queries["requirements"], "required": unverified})
         asked = {
             name: {"candidates": rows(value.pop("candidates", None)), "options": value}
             for name, value in wanted.items()
@@ -64,18 +78,27 @@ class ActionModule(RemoteAction):
             return {**result, "errors": [reason("", answer)]}
         return {**result, "answers": answer["answers"]}
 
-    def _one(self, name, rule, task_vars):
-        """Return the result of one query with its default options, or only warnings about a rule."""
-        options = plain(task_vars["cluster_plan"]["checks"]["queries"][name]) if rule else {}
-        done = self._execute_module("holdfast.persistence._status", single_query(name, **options), task_vars=task_vars)
+    def _one(self, name, task_vars):
+        """Return the result of one query with its default options."""
+        done = self._execute_module("holdfast.persistence._status", single_query(name), task_vars=task_vars)
         answer = done.get("answers", {}).get(name, {})
-        if rule and answer:
-            found = [one for one in answer["result"].get("findings", ()) if one["rule"] == rule]
-            warnings = [f"{one['where']}: {one['found']}. {one['remedy']}" for one in found]
-            return {
-                "changed": False,
-                "warnings": [*warnings, *(f"Cannot check {rule}: {error}" for error in answer["errors"])],
-            }
         if done.get("failed") or answer["errors"]:
             raise AnsibleActionFail("; ".join(answer.get("errors", ())) or reason("", done))
         return {"changed": False, **answer["result"]}
+
+
+def gather_answers(task_vars, *registered):
+    """Return each host's answers from the named variables. A later answer to the same query replaces an earlier one."""
+    hosts = {name: task_vars["hostvars"].raw_get(name) for name in task_vars["ansible_play_hosts_all"]}
+    return {
+        name: {query: one for key in registered for query, one in own.get(key, {}).get("answers", {}).items()}
+        for name, own in hosts.items()
+    }
+
+
+def enforce(options, answers):
+    """Return the task result, which has failed if a precondition blocks the action."""
+    decision = preconditions.decide(options["before"], answers, options["exempt"])
+    if problems := decision.pop("problems"):
+        return {"changed": False, "failed": True, "msg": f"A precondition is not met: {'. '.join(problems)}."}
+    return {"changed": False, **decision}

@@ -33,9 +33,19 @@ options:
   query:
     description: Run only this query, such as V(host). The task then returns the query result directly and fails if the result is empty.
     type: str
-  warn:
-    description: Name of a rule whose findings are printed as warnings. Used with O(query).
+  before:
+    description: Run only the queries that the preconditions of this action need, such as V(restart).
     type: str
+  enforce:
+    description: Whether to evaluate the preconditions of O(before) instead of running queries, and fail if one is not met. The results must
+      be registered as C(__status) and C(__status_again).
+    type: bool
+    default: false
+  exempt:
+    description: Members whose installation O(enforce) does not check.
+    type: list
+    elements: str
+    default: []
   questions:
     description: JSON containing the C(options) and C(candidates) (servers to try) for each query. Set by the action plugin.
     type: json
@@ -73,6 +83,11 @@ answers:
   type: dict
   returned: success
   sample: {"haproxy": {"answered_by": "", "errors": ["[Errno 2] No such file or directory"], "result": {}}}
+ineligible:
+  description: The reason why a member must not be promoted, by member name.
+  type: dict
+  returned: if O(enforce=true)
+  sample: {"node2": "lacks the extension vector (created in orderdb)"}
 errors:
   description: Errors that occurred while querying the host.
   type: list
@@ -96,7 +111,9 @@ def main() -> None:
             "rules": {"type": "bool", "default": False},
             "retry": {"type": "bool", "default": False},
             "query": {"type": "str"},
-            "warn": {"type": "str"},
+            "before": {"type": "str"},
+            "enforce": {"type": "bool", "default": False},
+            "exempt": {"type": "list", "elements": "str", "default": []},
             # Ansible would mask each value of a mapping, and also a default, wherever it appears in the output.
             "questions": {"type": "json", "no_log": True},
         },

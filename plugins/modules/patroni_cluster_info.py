@@ -38,6 +38,11 @@ options:
       maximum_lag:
         description: Maximum replication lag for O(expect.members), in bytes. If omitted, lag is not checked.
         type: int
+      preconditions:
+        description: Whether to require that Patroni is not paused and that no switchover or restart is scheduled.
+        type: bool
+        default: false
+        version_added: 0.4.0
   wait:
     description:
       - Maximum number of seconds to wait for the expected state.
@@ -175,7 +180,7 @@ from collections.abc import Callable
 
 from ansible.module_utils.basic import AnsibleModule
 
-from ..module_utils.patroni import waking
+from ..module_utils.patroni import preconditions, waking
 from ..module_utils.patroni.cluster import Cluster, Expectation, parse_cluster, unmet
 from ..module_utils.patroni.connection import argument_spec, client_of
 from ..module_utils.patroni.rest import Client, PatroniError, UntrustedError
@@ -205,7 +210,8 @@ def observe(client: Client, desired: Expectation | None) -> tuple[Cluster, tuple
         if desired is None or isinstance(error, UntrustedError):
             raise
         return Cluster(), (str(error),)
-    return cluster, unmet(cluster, desired) if desired else ()
+    violations = preconditions.check_patroni(cluster) if desired and desired.preconditions else ()
+    return cluster, (*unmet(cluster, desired), *map(preconditions.describe, violations)) if desired else ()
 
 
 def observe_until(
@@ -259,6 +265,7 @@ def main() -> None:
                     "members": {"type": "list", "elements": "str", "default": []},
                     "minimum_synchronous": {"type": "int", "default": 0},
                     "maximum_lag": {"type": "int"},
+                    "preconditions": {"type": "bool", "default": False},
                 },
             },
             wait={"type": "float", "default": 0},

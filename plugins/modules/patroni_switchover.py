@@ -39,6 +39,11 @@ options:
     description: Mapping of member names to zones.
     type: dict
     default: {}
+  ineligible:
+    description: Members that must not be promoted, each with the reason to report.
+    type: dict
+    default: {}
+    version_added: 0.4.0
   prepare:
     description:
       - If V(true), only validate the cluster, choose a candidate, and run CHECKPOINT to shorten the primary's shutdown. The checkpoint is
@@ -234,6 +239,7 @@ def desired_of(params: dict[str, Any], client: Client) -> DesiredState:
         synchronous=str(mode).lower() not in ("false", "off", "no", "0", "none"),
         other_zone=params["other_zone"],
         zones=params["zones"],
+        ineligible=params["ineligible"],
     )
 
 
@@ -440,6 +446,7 @@ def main() -> None:
             maximum_lag={"type": "int", "default": 1048576},
             other_zone={"type": "bool", "default": False},
             zones={"type": "dict", "default": {}},
+            ineligible={"type": "dict", "default": {}},
             prepare={"type": "bool", "default": False},
             socket_dir={"type": "path", "default": "/var/run/postgresql"},
             port={"type": "int", "default": 5432},

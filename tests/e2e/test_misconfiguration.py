@@ -44,8 +44,13 @@ def test_manual_setting_that_prevents_startup_is_reported_and_reverted(lab: Lab)
     leader = lab.leader()
     lab.hosts[leader].check_output(f"{PATRONICTL} edit-config --force --pg shared_preload_libraries={MISSING_LIBRARY}")
     assert eventually(lambda: all(MISSING_LIBRARY in str(member) for member in lab.members()), bool)
-    done = lab.play("update", "--tags", "patroni", expect="failure", update_packages=False, patroni_start_timeout=20)
-    assert f'FATAL: could not access file "{MISSING_LIBRARY}"' in done.failures
+    done = lab.play("update", "--tags", "patroni", expect="failure", update_packages=False)
+    assert f"lacks the preloaded library {MISSING_LIBRARY}" in done.failures
+    assert done.changes == {}
+    replica = lab.hosts[max(set(lab.hosts) - {leader})]
+    replica.check_output("systemctl restart --no-block patroni")
+    fatal = f'could not access file "{MISSING_LIBRARY}"'
+    assert eventually(lambda: fatal in replica.check_output("journalctl --unit=patroni"), bool)
     assert lab.leader() == leader
     lab.play("site", "--tags", "patroni")
     assert {member["State"] for member in lab.members()} == {"running", "streaming"}

@@ -5,6 +5,7 @@
   block:
     - name: Find the primary
       holdfast.persistence.patroni_cluster_info:
+        expect: {preconditions: true}
       module_defaults:
         group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
       register: __reboot_cluster

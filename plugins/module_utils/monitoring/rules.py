@@ -115,6 +115,7 @@ ELSEWHERE = frozenset(
         "certificate_in_use",
         "check_ran",
         "data_mounted",
+        "data_requirement",
         "recovery_kit_current",
         "driver_errors",
         "host_reachable",
@@ -126,6 +127,7 @@ ELSEWHERE = frozenset(
         "pool_transactions",
         "program_current",
         "projection_moves",
+        "startup_requirement",
     }
 )
 SEVERITIES = ("warning", "critical")

@@ -46,6 +46,7 @@ class Member:
     pending_restart: bool = False
     pending_restart_reason: Mapping[str, Any] = field(default_factory=dict)
     tags: Mapping[str, Any] = field(default_factory=dict)
+    scheduled_restart: str = ""
 
     @property
     def is_leader(self) -> bool:
@@ -176,6 +177,7 @@ def _parse_member(data: Any) -> Member:
         pending_restart=bool(data.get("pending_restart", False)),
         pending_restart_reason=data.get("pending_restart_reason") or {},
         tags=data.get("tags") or {},
+        scheduled_restart=(data.get("scheduled_restart") or {}).get("schedule", ""),
     )
 
 
@@ -199,12 +201,16 @@ def _parse_promotion(line: Any) -> Promotion:
 
 @dataclass(frozen=True)
 class Expectation:
-    """The expected cluster state. `members` must be present and healthy. `maximum_lag` is in bytes, or None for no limit."""
+    """The expected cluster state. `members` must be present and healthy. `maximum_lag` is in bytes, or None for no limit.
+
+    `preconditions` also requires that preconditions.check_patroni finds nothing, which the caller evaluates.
+    """
 
     members: tuple[str, ...] = ()
     minimum_synchronous: int = 0
     maximum_lag: int | None = None
     leader: bool = True
+    preconditions: bool = False
 
 
 def unmet(cluster: Cluster, desired: Expectation) -> tuple[str, ...]:

@@ -11,6 +11,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 
 from ..refusal import Refusals
+from . import preconditions
 from .cluster import Cluster, Member
 
 
@@ -23,6 +24,7 @@ class DesiredState:
     synchronous: require a synchronous standby, because other replicas may be missing acknowledged commits.
     other_zone: require a candidate outside the current leader's zone.
     zones: each member's zone, or empty if unknown.
+    ineligible: the members that must not be promoted, each with the reason.
     """
 
     candidate: str = ""
@@ -30,6 +32,7 @@ class DesiredState:
     synchronous: bool = True
     other_zone: bool = False
     zones: Mapping[str, str] = field(default_factory=dict)
+    ineligible: Mapping[str, str] = field(default_factory=dict)
 
 
 @dataclass(frozen=True)
@@ -96,11 +99,7 @@ def _untimely(cluster: Cluster, leader: Member) -> Iterator[str]:
         yield f"{leader.name} is the leader of a standby cluster (run the switchover on the primary site)"
     if not leader.is_healthy:
         yield f"the leader {leader.name} is in state '{leader.state}' instead of 'running'"
-    if cluster.paused:
-        yield "Patroni is paused (end maintenance mode with patronictl resume)"
-    if cluster.scheduled_switchover:
-        when = cluster.scheduled_switchover.get("at", "a later time")
-        yield f"another switchover is scheduled for {when} (wait, or cancel it with patronictl flush {cluster.scope} switchover)"
+    yield from map(preconditions.describe, preconditions.check_patroni(cluster))
 
 
 def _requested(cluster: Cluster, desired: DesiredState, unfit: Mapping[str, str]) -> str:
@@ -118,6 +117,8 @@ def unfitness(member: Member, leader: Member, desired: DesiredState) -> str:
 
 
 def _defects(member: Member, leader: Member, desired: DesiredState) -> Iterator[str]:
+    if member.name in desired.ineligible:
+        yield desired.ineligible[member.name]
     if not member.is_healthy:
         yield f"is in state '{member.state}' instead of 'streaming'"
     if _says(member, "nofailover"):

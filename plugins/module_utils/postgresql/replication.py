@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from ..findings import Finding, by_severity
+from ..patroni import preconditions
 from ..patroni.slots import to_slot_name
 from .state import TRANSIENT_SLOTS, PatroniView, Server, StandbyNames, WalSender, parse_standby_names
 
@@ -58,7 +59,7 @@ REMEDIES = {
     "member_undeclared": "Add the member to the inventory, or stop Patroni on that host.",
     "member_state": "Check the PostgreSQL and Patroni logs on that host. Run patronictl reinit to rebuild a broken replica.",
     "pending_restart": "Run patronictl restart --pending on the replicas, then switch over and restart the former primary.",
-    "automatic_failover": "Run patronictl resume when maintenance is complete. Automatic failover is disabled until then.",
+    **preconditions.REMEDIES,
     "replica_streaming": "Check the PostgreSQL log on the replica. If the replica has diverged, run patronictl reinit.",
     "same_timeline": "If the replica does not switch timelines within a minute, pg_rewind has failed. In that case, run patronictl reinit.",
     "rewind_rights": "Run site.yml --tags patroni to grant the privileges. Without them, pg_rewind cannot repair a diverged member.",
@@ -235,8 +236,7 @@ def _members(patroni: PatroniView, declared: Declared, servers: list[Server]) ->
             yield _broken(
                 "pending_restart", "warning", member.name, "a changed setting requires a restart", "no pending restart"
             )
-    if patroni.cluster.paused:
-        yield _broken("automatic_failover", "warning", "Patroni", "paused (maintenance mode)", "not paused")
+    yield from preconditions.check_patroni(patroni.cluster)
 
 
 def _replicas(primary: Server, servers: list[Server], patroni: PatroniView | None, limits: Limits) -> Iterator[Finding]:

@@ -19,11 +19,11 @@ from ..findings import Finding, to_dict
 from ..haproxy import route_probe, runtime
 from ..haproxy.stats import parse_stats
 from ..host_facts import installed_packages
-from ..patroni import cluster, connection
+from ..patroni import cluster, connection, preconditions
 from ..patroni.rest import PatroniError
 from ..pgbouncer import clients, local
 from ..postgresql import checking as replication
-from ..postgresql import observe
+from ..postgresql import observe, requirements
 from ..postgresql.reader import find_driver
 from ..postgresql.session import LOGIN
 from ..programs import disk, folder
@@ -85,7 +85,8 @@ def _etcd(_run: Run, options: Options) -> Answer:
 
 def _patroni(_run: Run, options: Options) -> Answer:
     client = connection.client_of(options)
-    return observe.publish(client, cluster.parse_cluster(client.get("/cluster")), options)
+    found = cluster.parse_cluster(client.get("/cluster"))
+    return {**observe.publish(client, found, options), **_reported(list(preconditions.check_patroni(found)))}
 
 
 def _valkey(_run: Run, options: Options) -> Answer:
@@ -140,6 +141,7 @@ QUESTIONS = {
         lambda run, options: _reported(clients.inspect(run, options)), clients.ARGUMENTS, is_alone=True
     ),
     "member": Question(lambda _run, options: _reported(member.inspect(options)), member.ARGUMENTS),
+    "requirements": Question(lambda _run, options: requirements.inspect(options), requirements.ARGUMENTS),
     "queries": Question(lambda _run, options: {**activity.current(options), **activity.bloat(options)}, LOGIN),
     "tuning": Question(lambda _run, options: {"parameters": member.tuned(options)}, LOGIN),
     "etcd": Question(_etcd, etcd.ARGUMENTS),

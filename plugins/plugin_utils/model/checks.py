@@ -75,6 +75,7 @@ def _postgresql(cluster: Cluster, host: Host) -> Plan:
             "candidates": {"url": cluster.urls(host, "postgresql", "patroni")},
         },
         "member": patroni.audit(host),
+        "requirements": {"login_port": host.ports["postgresql"]},
         "replication": patroni.replication_check(cluster, host),
     }
     options, login = host.variables.get("__options", {}), {"login_port": host.ports["postgresql"]}

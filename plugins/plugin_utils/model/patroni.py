@@ -118,7 +118,12 @@ def plan(cluster: Cluster, host: Host) -> Plan:
         "declared_passwords": passwords,
         "absent_users": list(host.declared.absent),
         "zones": {name: cluster.hosts[name]["cluster_zone"] for name in members},
-        "healthy": {"members": members, "minimum_synchronous": synchronous, "maximum_lag": 16 << 20},
+        "healthy": {
+            "members": members,
+            "minimum_synchronous": synchronous,
+            "maximum_lag": 16 << 20,
+            "preconditions": True,
+        },
         "tags": {**host["patroni_tags"], **(REPORTING_TAGS if host["patroni_reporting"] else {})},
         "candidates": candidates,
         "logical_slots": logical_slots(host),

@@ -126,9 +126,6 @@ class Upgrade(Run):
         """Everything that prevents the upgrade. If neither method is possible, the reasons for both."""
         health, logical = self.first("health", "errors"), self.reported("copy_plan")
         found = [*self.reported("pools", "errors"), *([] if health.get("answered_by") else health.get("errors", ()))]
-        # An interrupted run has paused Patroni itself.
-        if self.patroni.get("paused") and "prepared" not in self.stages():
-            found.append("Patroni is paused (run patronictl resume when maintenance is complete)")
         if logical or self.requested == "in_place":
             found += dict.fromkeys([*self.reported("plan"), *logical])
         return found if self.check_mode else found + self.unrehearsed
@@ -183,6 +180,8 @@ def _validation(upgrade: Upgrade, host: str) -> list[str]:
         read_rehearsal=fresh and upgrade.cuts_over and host in backups[:1],
         find_primary=upgrade.begins or upgrade.action == "rollback",
         validate=fresh,
+        # An interrupted run has paused Patroni itself.
+        check_preconditions=fresh and "prepared" not in upgrade.stages(),
         plan=fresh and member and upgrade.requested != "logical",
         plan_copy=fresh and member and upgrade.method == "logical" and upgrade.requested != "in_place",
         announce=fresh and host == upgrade.primary,

@@ -81,6 +81,7 @@ RULES = {
     "valkey-sentinel": ("primary_missing", "primary_route", "replica_misdirected", "sentinel_unhealthy"),
     "valkey-writes": ("writes_rejected", "node_busy"),
     "drift": ("setting_drift", "firewall_loaded", "unlogged_tables", "replica_identity", "collation_version"),
+    "missing-files": ("startup_requirement", "data_requirement"),
     "certificates": ("certificate_lasts", "certificate_in_use"),
     "run-interrupted": ("operation_unfinished",),
     "secrets-folder": ("authority_shared", "authority_known"),

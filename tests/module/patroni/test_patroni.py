@@ -43,6 +43,7 @@ class Patroni(http.server.ThreadingHTTPServer):
         self.url = f"https://127.0.0.1:{self.server_port}"
         self.config: dict[str, Any] = {**TIMINGS, "postgresql": {"parameters": {"work_mem": "4MB"}}, "pause": True}
         self.patches: list[dict[str, Any]] = []
+        self.paused = False
         self.late = 0
         self.unconfigured = 0
         self.refuse = 0
@@ -96,7 +97,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
             self.answer(502, "Bad Gateway")
             return
         answers = {
-            "/cluster": lambda: {"members": self.server.members(), "scope": "lab"},
+            "/cluster": lambda: {"members": self.server.members(), "scope": "lab", "pause": self.server.paused},
             "/config": lambda: self.server.config,
             "/history": lambda: [[1, 16777216, "no recovery target specified", "2026-11-23T00:04:30+00:00", "node1"]],
             "/patroni": lambda: {"patroni": {"scope": "lab"}, "database_system_identifier": SYSTEM},
@@ -263,6 +264,13 @@ def test_cluster_info_says_what_is_not_as_expected(connection: dict[str, Any]) -
     expect = {"members": ["node1", "node3"], "minimum_synchronous": 2}
     message = fail_module("patroni_cluster_info", {**connection, "expect": expect})
     assert "node3 is not a member yet; synchronous standbys: node2 (expected at least 2)." in message
+
+
+def test_pause_is_unmet_only_if_the_preconditions_are_expected(patroni: Patroni, connection: dict[str, Any]) -> None:
+    patroni.paused = True
+    run_module("patroni_cluster_info", {**connection, "expect": {"members": ["node1"]}})
+    message = fail_module("patroni_cluster_info", {**connection, "expect": {"preconditions": True}})
+    assert "Patroni is paused" in message
 
 
 def test_no_answer_is_unmet(patroni: Patroni, connection: dict[str, Any]) -> None:

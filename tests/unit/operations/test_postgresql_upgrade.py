@@ -78,10 +78,9 @@ def test_only_a_real_upgrade_in_place_needs_a_rehearsal() -> None:
     assert (checked["problems"], "no rehearsal has run" in checked["announcement"]) == ([], True)
 
 
-def test_paused_patroni_is_a_problem_unless_an_interrupted_run_paused_it() -> None:
-    paused = {"patroni": {"result": {"leader": "db1", "paused": True}}}
-    assert "Patroni is paused" in decision(everywhere=paused)["problems"][0]
-    assert decision(everywhere={**paused, "before": record("prepared")})["problems"] == []
+def test_preconditions_are_checked_unless_an_interrupted_run_paused_patroni() -> None:
+    assert "check_preconditions" in decision()["steps"]
+    assert "check_preconditions" not in decision(everywhere={"before": record("prepared")})["steps"]
 
 
 @pytest.mark.parametrize("stage", UNDER_WAY)

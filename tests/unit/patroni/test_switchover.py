@@ -36,6 +36,14 @@ def test_a_wished_candidate_that_is_fit_is_taken() -> None:
     assert plan(CLUSTER, DesiredState(candidate="node3")).candidate == "node3"
 
 
+def test_ineligible_member_is_passed_over_or_rejected_without_waiting() -> None:
+    lacking = {"node2": "lacks the extension vector"}
+    assert plan(CLUSTER, DesiredState(ineligible=lacking)).candidate == "node3"
+    requested = DesiredState(candidate="node2", ineligible=lacking)
+    assert refusal(CLUSTER, requested) == "node2 lacks the extension vector"
+    assert not may_pass(CLUSTER, requested)
+
+
 def test_the_leader_as_candidate_changes_nothing_even_in_maintenance() -> None:
     assert not plan(Cluster((LEADER,), paused=True), DesiredState(candidate="node1")).changes
 

@@ -3,13 +3,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from .play_files import IMPORT_PLAYBOOK, PLAYBOOKS, ROOT, Task, content, playbook_files, plays, tasks, tasks_of
+from .play_files import PLAYBOOKS, ROOT, Task, content, playbook_files, plays, tasks
 
 SERVICE = "holdfast.persistence._service"
 SYSTEMD = "ansible.builtin.systemd_service"
@@ -118,32 +117,6 @@ def test_files_of_one_host_a_turn_are_included_by_a_loop_or_a_condition(place: s
     ]
     assert callers
     assert all("loop" in task or "when" in task for task in callers)
-
-
-def run_of(path: Path) -> Iterator[Task]:
-    """Yield the tasks that a playbook leads to, play by play, those of imported playbooks too."""
-    for entry in content(path):
-        yield from run_of(path.parent / entry[IMPORT_PLAYBOOK]) if IMPORT_PLAYBOOK in entry else tasks_of(entry, path)
-
-
-def ends_patroni(task: Task) -> bool:
-    """Return whether a task stops, restarts or kills Patroni."""
-    ended = any(
-        unit["name"] == "patroni.service" and unit.get("state") in ("stopped", "restarted") for unit in units_of(task)
-    )
-    return ended or "patroni.service" in (task.get("ansible.builtin.command") or {}).get("argv", [])
-
-
-def test_etcd_alarms_are_checked_before_patroni_is_stopped() -> None:
-    """While an etcd alarm is active, a newly started Patroni waits indefinitely."""
-    asked = {}
-    for path in sorted(PLAYBOOKS.glob("*.yml")):
-        run = list(run_of(path))
-        if ends := [number for number, task in enumerate(run) if ends_patroni(task)]:
-            asked[path.stem] = any(task["name"].startswith("refuse_full |") for task in run[: ends[0]])
-    # A restore stops Patroni in a module, which checks etcd itself; see test_misconfiguration.py.
-    assert {"renumber", "update"} <= asked.keys()
-    assert [name for name, has in asked.items() if not has] == []
 
 
 def test_a_balancer_that_needs_a_new_process_is_never_stopped() -> None:

@@ -351,6 +351,7 @@ def test_every_remedy_is_used_and_is_a_sentence():
         "member_known",
         "member_undeclared",
         "rewind_rights",
+        "scheduled_action",
     }
 
 

@@ -1,0 +1,34 @@
+---
+# SPDX-License-Identifier: Apache-2.0
+# Runs before a playbook stops, restarts or promotes a member. patroni/preconditions.py lists the rules and the values of __action.
+# __exempt_members: members whose installation is not checked. __precondition_hosts: the host pattern, for a playbook that does not use the etcd hosts.
+- name: Check the preconditions
+  hosts: "{{ __precondition_hosts | default('etcd:postgresql') }}{{ ':!__left_out' if '__left_out' in groups else '' }}"
+  gather_facts: false
+  strategy: ansible.builtin.linear
+  become: true
+  any_errors_fatal: true
+  module_defaults:
+    holdfast.persistence._status:
+      before: "{{ __action }}"
+  tasks:
+    - name: Gather facts
+      ansible.builtin.import_role:
+        name: holdfast.persistence.cluster
+        rolespec_validate: false
+
+    - name: Query etcd and the members
+      holdfast.persistence._status:
+      register: __status
+
+    - name: Complete the remaining queries
+      holdfast.persistence._status:
+        retry: true
+      register: __status_again
+
+    - name: Fail if a precondition is not met
+      holdfast.persistence._status:
+        enforce: true
+        exempt: "{{ __exempt_members | default([]) }}"
+      register: __preconditions
+      run_once: true

@@ -1,0 +1,65 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""Select the status queries for an action, and apply the preconditions to their results. No I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from typing import Any
+
+from ...module_utils.findings import Finding
+from ...module_utils.patroni import preconditions
+from ...module_utils.patroni.cluster import parse_cluster
+
+# The `answers` of the _status module, by host.
+Answers = Mapping[str, Mapping[str, Any]]
+# The query that each rule needs.
+QUERIES = {
+    "etcd_alarm": "etcd",
+    "etcd_quorum": "etcd",
+    "automatic_failover": "patroni",
+    "scheduled_action": "patroni",
+    "startup_requirement": "requirements",
+    "data_requirement": "requirements",
+}
+# These actions choose a new primary, which empties unlogged tables.
+SWITCHING = ("roll", "switchover")
+
+
+def list_queries(action: str) -> set[str]:
+    """Return the queries that an action needs. A repair does not wait for services that it does not depend on."""
+    queries = {QUERIES[rule] for rule in preconditions.list_rules(action)}
+    return queries | {"requirements", "member"} if action in SWITCHING else queries
+
+
+def select_results(answers: Answers, query: str) -> dict[str, Any]:
+    """Return the result of a query for each host on which it succeeded."""
+    return {host: result for host, own in answers.items() if (result := own.get(query, {}).get("result"))}
+
+
+def decide(action: str, answers: Answers, exempt: Collection[str] = ()) -> dict[str, Any]:
+    """Return the `problems` that block an action, `warnings`, and the reason why each `ineligible` member must not be promoted.
+
+    The installations of the `exempt` members are not checked.
+    """
+    findings = [
+        Finding(**one)
+        for query in ("etcd", "patroni", "member")
+        for result in select_results(answers, query).values()
+        for one in result["findings"]
+    ]
+    cluster = parse_cluster(next(iter(select_results(answers, "patroni").values()), {"members": []}))
+    members = {host: one for host, one in select_results(answers, "requirements").items() if host not in exempt}
+    problems = preconditions.list_problems(action, findings, cluster, members)
+    noted = [*preconditions.check_members(members), *(one for one in findings if one.rule == "unlogged_tables")]
+    warnings = [f"{one.where}: {one.found}. {one.remedy}" for one in noted]
+    warnings += [
+        f"Cannot check {subject} on {host}: {error}"
+        for host, own in answers.items()
+        for query, subject in (("requirements", "the installed files"), ("member", "for unlogged tables"))
+        for error in own.get(query, {}).get("errors", ())
+    ]
+    return {
+        "problems": problems,
+        "warnings": [] if problems else warnings,
+        "ineligible": preconditions.find_ineligible(members),
+    }

@@ -1,0 +1,112 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Which defects block which action, given the answers to the status queries."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+from ansible_collections.holdfast.persistence.plugins.module_utils.findings import Finding, to_dict
+from ansible_collections.holdfast.persistence.plugins.module_utils.patroni import preconditions
+from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.cluster import parse_cluster
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations.preconditions import decide, list_queries
+from hypothesis import given
+from hypothesis import strategies as st
+
+NAMES = ("node1", "node2", "node3")
+VECTOR = {"kind": "extension", "name": "vector", "source": "created in shop"}
+PGAUDIT = {"kind": "preload", "name": "pgaudit", "source": "shared_preload_libraries"}
+LEFTOVER = {"kind": "library", "name": "gone", "source": "function old in shop"}
+OLDER = {"kind": "version", "name": "vector 0.8.0", "source": "created in shop"}
+PLANNED = {"stop", "restart", "roll", "switchover", "promote"}
+
+
+def answers(etcd: str = "", patroni: Any = None, role: str = "leader", own: Any = None, **missing: Any) -> Any:
+    """Return the answers of three members. patroni extends GET /cluster, and own extends its entry for node2."""
+    members = [{"name": name, "role": role if name == "node1" else "replica", "state": "running"} for name in NAMES]
+    members[1] |= own or {}
+    cluster = {"members": members, **(patroni or {})}
+    findings = [to_dict(one) for one in preconditions.check_patroni(parse_cluster(cluster))]
+    results: dict[str, Any] = {
+        name: {
+            "requirements": {
+                "is_running": True,
+                "is_primary": name == "node1" and role == "leader",
+                "required": [],
+                "missing": missing.get(name, []),
+                "errors": [],
+            }
+        }
+        for name in NAMES
+    }
+    results["node1"]["patroni"] = {"members": members, "findings": findings}
+    results["node1"]["etcd"] = {"findings": [to_dict(Finding(etcd, "critical", "etcd", "", "", ""))] if etcd else []}
+    return {name: {query: {"errors": [], "result": one} for query, one in own.items()} for name, own in results.items()}
+
+
+def blocked(found: Any, **options: Any) -> set[str]:
+    """Return the blocked actions. Each sees only the queries that it runs."""
+    return {
+        action
+        for action in preconditions.ACTIONS
+        for queries in [list_queries(action)]
+        if decide(action, {host: {q: own[q] for q in queries & own.keys()} for host, own in found.items()}, **options)[
+            "problems"
+        ]
+    }
+
+
+@pytest.mark.parametrize(
+    ("state", "actions"),
+    [
+        ({}, set()),
+        ({"etcd": "etcd_alarm"}, set(preconditions.ACTIONS)),
+        ({"etcd": "etcd_quorum"}, PLANNED),
+        ({"etcd": "etcd_member_down"}, set()),
+        ({"patroni": {"pause": True}}, {*PLANNED, "renumber"}),
+        ({"patroni": {"scheduled_switchover": {"at": "2099-01-01"}}}, {*PLANNED, "renumber"}),
+        ({"own": {"scheduled_restart": {"schedule": "2099-01-01"}}}, {*PLANNED, "renumber"}),
+        ({"node2": [PGAUDIT]}, {"restart", "roll"}),
+        ({"node1": [PGAUDIT]}, {"restart", "roll"}),
+        ({"node2": [VECTOR]}, set()),
+        ({"node2": [VECTOR], "node3": [VECTOR]}, {"roll"}),
+        ({"node3": [VECTOR], "own": {"tags": {"nofailover": True}}}, {"roll"}),
+        ({"node2": [OLDER], "node3": [OLDER]}, set()),
+        ({name: [LEFTOVER] for name in NAMES}, set()),
+        ({"role": "standby_leader", "node1": [VECTOR]}, {"promote"}),
+        ({"role": "standby_leader", "node2": [VECTOR]}, set()),
+    ],
+    ids=str,
+)
+def test_defect_blocks_only_the_actions_that_it_endangers(state: dict[str, Any], actions: set[str]) -> None:
+    assert blocked(answers(**state)) == actions
+
+
+def test_message_names_the_host_the_library_and_the_remedy() -> None:
+    (problem,) = decide("restart", answers(node2=[PGAUDIT, {**PGAUDIT, "kind": "library"}]))["problems"]
+    assert "node2: lacks the preloaded library pgaudit" in problem
+    assert "Run site.yml" in problem
+
+
+def test_exempt_member_blocks_nothing() -> None:
+    assert blocked(answers(node2=[PGAUDIT]), exempt=["node2"]) == set()
+
+
+def test_services_that_do_not_respond_block_no_repair() -> None:
+    silent = {"node1": {query: {"errors": ["no response"], "result": {}} for query in ("patroni", "requirements")}}
+    assert blocked({**silent, "node2": {}}) == set()
+    assert decide("roll", silent)["warnings"] == ["Cannot check the installed files on node1: no response"]
+
+
+def test_leftover_that_works_nowhere_is_only_a_warning() -> None:
+    members = {name: own["requirements"]["result"] for name, own in answers(node2=[LEFTOVER]).items()}
+    assert [one.severity for one in preconditions.check_members(members)] == ["critical"]
+    for member in members.values():
+        member["missing"] = [LEFTOVER, VECTOR]
+    assert [one.severity for one in preconditions.check_members(members)] == ["warning", "critical"] * 3
+
+
+@given(st.fixed_dictionaries(dict.fromkeys(NAMES, st.lists(st.sampled_from([VECTOR, PGAUDIT, LEFTOVER, OLDER])))))
+def test_member_is_ineligible_exactly_if_it_lacks_more_than_the_primary(missing: dict[str, Any]) -> None:
+    worse = {name for name in NAMES if any(one not in missing["node1"] for one in missing[name])}
+    assert set(decide("switchover", answers(**missing))["ineligible"]) == worse
