@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import shutil
 import tempfile
@@ -18,6 +19,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.backup.contex
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.selection import DesiredState
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import clone
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.host import _ISOLATED
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql import requirements
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.extensions import CATALOG
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade import planning
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.logical import planning as copying
@@ -97,6 +99,21 @@ def restore(server: Server, **options: Any) -> dict[str, Any]:
     context = Context({"postgresql": {"bin_dir": server.bin_dir, "port": server.port, "user": USER, **unused}})
     target, desired = load.Server(context, server.socket_dir, ""), DesiredState("logical", "orderdb", **options)
     return load.load(target, desired, dump, logical.read_properties(target.query, "orderdb"), check=False)
+
+
+def test_installed_packages_meet_every_requirement(servers: tuple[Server, Server], tmp_path: Path) -> None:
+    old, new = servers
+    new.run("initdb", "--no-sync", "--auth=trust", "--locale=C.UTF-8", new.data_dir)
+    for server in servers:
+        if server is new:
+            old.stop()
+            start(new)
+            declare(new, CASES)
+        config = tmp_path / "patroni.yml"
+        config.write_text(json.dumps({"postgresql": {"bin_dir": server.bin_dir, "data_dir": server.data_dir}}))
+        found = requirements.inspect({**login(server), "config_file": config, "system_user": USER, "required": []})
+        assert (found["missing"], found["errors"]) == ([], [])
+        assert {one["name"] for one in found["required"] if one["kind"] == "extension"} >= set(CASES)
 
 
 def test_whole_catalog_is_created_once_and_restored(servers: tuple[Server, Server]) -> None:
