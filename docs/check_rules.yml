@@ -136,4 +136,6 @@ Backups:
   backup_history_missing: [warning or critical, "The current timeline's history file is archived. Only a warning if that timeline has a backup."]
   backup_foreign_timeline: [critical, "No other server has archived a timeline to this stanza."]
   backup_checksum_errors: [critical, "The latest physical backup has no page checksum errors."]
+  backup_passphrase: [critical, "The controller's passphrases open every repository and off-site target."]
+  backup_destination_shared: [critical, "No other cluster is using a repository or an off-site prefix."]
   recovery_kit_current: [warning, "The recovery kit, if there is one, has the current repository settings and passphrases."]

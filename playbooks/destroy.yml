@@ -8,6 +8,12 @@
   vars:
     __playbook: destroy
 
+- name: Check that no other cluster uses the repositories
+  ansible.builtin.import_playbook: _common/check_destinations.yml
+  vars:
+    __destination_checks: [deletion]
+  when: __options.destroy_repositories
+
 - name: Acquire the run lock
   ansible.builtin.import_playbook: _common/lock.yml
 

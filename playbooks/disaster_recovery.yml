@@ -60,7 +60,7 @@
         # In check mode, the kit's passphrases have not been restored.
         - not (ansible_check_mode and __recovery_kit is changed)
 
-    - name: Check that a backup covers the recovery target
+    - name: Check that the original cluster is gone and a backup covers the recovery target
       ansible.builtin.fail: *reject
       run_once: true
       when: __recovery.problems | length > 0
@@ -69,6 +69,10 @@
       ansible.builtin.debug:
         msg: "{{ __recovery_previewed.summary }}"
       when: __recovery_previewed.summary is defined
+
+- name: Verify the backup passphrases
+  ansible.builtin.import_playbook: _common/check_destinations.yml
+  when: not (ansible_check_mode and __recovery_kit is changed)
 
 - name: Acquire the run lock
   ansible.builtin.import_playbook: _common/lock.yml

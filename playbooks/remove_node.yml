@@ -17,6 +17,12 @@
   vars:
     __playbook: remove_node
 
+- name: Verify the backup passphrases
+  ansible.builtin.import_playbook: _common/check_destinations.yml
+  vars:
+    __leaving_host: "{{ __options.remove_node_host }}"
+  tags: [always]
+
 - name: Acquire the run lock
   ansible.builtin.import_playbook: _common/lock.yml
 

@@ -15,6 +15,9 @@
 - name: Validate and show the address changes
   ansible.builtin.import_playbook: _renumber/check.yml
 
+- name: Verify the backup passphrases
+  ansible.builtin.import_playbook: _common/check_destinations.yml
+
 - name: Acquire the run lock
   ansible.builtin.import_playbook: _common/lock.yml
 

@@ -8,6 +8,9 @@
   vars:
     __playbook: rotate_certificates
 
+- name: Verify the backup passphrases
+  ansible.builtin.import_playbook: _common/check_destinations.yml
+
 - name: Acquire the run lock
   ansible.builtin.import_playbook: _common/lock.yml
 

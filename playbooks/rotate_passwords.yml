@@ -7,6 +7,10 @@
   vars:
     __playbook: rotate_passwords
 
+- name: Verify the backup passphrases
+  ansible.builtin.import_playbook: _common/check_destinations.yml
+  tags: [always]
+
 - name: Acquire the run lock
   ansible.builtin.import_playbook: _common/lock.yml
 

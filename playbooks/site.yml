@@ -15,6 +15,12 @@
 - name: Resolve the inventory
   ansible.builtin.import_playbook: _common/resolve.yml
 
+- name: Verify the backup passphrases and check for other clusters
+  ansible.builtin.import_playbook: _common/check_destinations.yml
+  vars:
+    __destination_checks: [passphrases, owners]
+  tags: [pgbackrest, backup]
+
 - name: Prepare the hosts
   ansible.builtin.import_playbook: _site/host.yml
 

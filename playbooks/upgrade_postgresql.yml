@@ -17,6 +17,9 @@
   vars:
     __action: reconfigure
 
+- name: Verify the backup passphrases
+  ansible.builtin.import_playbook: _common/check_destinations.yml
+
 - name: Acquire the run lock
   ansible.builtin.import_playbook: _common/lock.yml
 

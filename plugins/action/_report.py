@@ -124,6 +124,11 @@ def evaluate(seen, answers, plan, options):
     installed = {name: one for name, one in zip(plan["addresses"], answers["requirements"], strict=True) if one}
     checks |= {f"PostgreSQL files on {name}": one for name, one in installed.items() if not one["result"]}
     members = {name: one["result"] for name, one in installed.items() if one["result"]}
+    checks |= {
+        f"backup destinations of {name}": one
+        for name, one in zip(plan["addresses"], answers["destinations"], strict=True)
+        if one
+    }
     days = options["certificate_days_warning"], options["certificate_days_critical"]
     primary = (checks["postgresql"] or {}).get("result", {})
     sessions = [Session(**session) for session in primary.get("sessions", [])]

@@ -36,8 +36,11 @@ class ActionModule(RemoteAction):
                 "before": {"type": "str", "choices": ACTIONS},
                 "enforce": {"type": "bool", "default": False},
                 "exempt": {"type": "list", "elements": "str", "default": []},
+                "destinations": {"type": "list", "elements": "str"},
             }
         )
+        if options["destinations"]:
+            return self._check_destinations(options["destinations"], task_vars)
         if options["query"]:
             return self._one(options["query"], task_vars)
         host, present = task_vars["inventory_hostname"], task_vars["ansible_play_hosts_all"]
@@ -77,6 +80,24 @@ class ActionModule(RemoteAction):
         if answer.get("failed"):
             return {**result, "errors": [reason("", answer)]}
         return {**result, "answers": answer["answers"]}
+
+    def _check_destinations(self, checks, task_vars):
+        """Run checks of backup/destinations.py with the controller's passphrases, and fail on any finding."""
+        try:
+            query = Secrets(self._loader, task_vars).reveal(
+                task_vars["cluster_plan"]["checks"]["queries"]["destinations"]
+            )
+        except Refusal as error:
+            raise AnsibleActionFail(str(error)) from None
+        arguments = single_query("destinations", **{**query, "checks": checks})
+        done = self._execute_module("holdfast.persistence._status", arguments, task_vars=task_vars)
+        answer = done.get("answers", {}).get("destinations") or {"errors": [reason("", done)], "result": {}}
+        problems = [f"Cannot check the backup destinations: {error}." for error in answer["errors"]]
+        for one in answer["result"].get("findings", ()):
+            problems.append(f"Backup destination {one['where']}: {one['found']}. {one['remedy']}")
+        if problems:
+            raise AnsibleActionFail(f"{' '.join(problems)} No host was changed.")
+        return {"changed": False}
 
     def _one(self, name, task_vars):
         """Return the result of one query with its default options."""

@@ -78,6 +78,13 @@ options:
     description: Number of pgBackRest repositories.
     type: int
     default: 1
+  addresses:
+    description:
+      - Addresses of this cluster's hosts. The V(plan) and V(guard) steps fail if a primary at any other address is using a repository,
+        or, while no host has Patroni, if any primary is.
+      - If this option is set, the V(preview) step reports such a primary as a RV(problem).
+    type: list
+    elements: str
   sources:
     description: Repositories to read instead of the configured ones, as a JSON list. Used by the V(preview) step and when O(clone) is set.
     type: str
@@ -271,6 +278,11 @@ unreadable:
   type: bool
   returned: O(step=preview) if a repository is unreadable
   sample: true
+in_use:
+  description: Whether RV(problem) is that another cluster is using a repository. This is an error even if another repository is usable.
+  type: bool
+  returned: O(step=preview) if a repository is in use
+  sample: true
 removed:
   description: The directories that were deleted.
   type: list
@@ -289,7 +301,7 @@ from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils.files.content import read_text
 from ..module_utils.files.lock import locked
-from ..module_utils.pgbackrest import access, archiver, catalog, locations, reader, recovery, steps
+from ..module_utils.pgbackrest import access, archiver, catalog, heartbeat, locations, reader, recovery, steps
 from ..module_utils.pgbackrest.clone import Clone
 from ..module_utils.pgbackrest.host import (
     RECOVERY_POINT,
@@ -300,7 +312,6 @@ from ..module_utils.pgbackrest.host import (
     stop_patroni,
     wait_for_patroni,
 )
-from ..module_utils.pgbackrest.repository import Backup
 from ..module_utils.pgbackrest.steps import Host, State
 from ..module_utils.progress.unfinished import CHOICES
 from ..module_utils.refusal import Refusal
@@ -373,6 +384,11 @@ def preview(module: AnsibleModule, local: LocalHost) -> dict[str, Any]:
         request = requested(params)
         with reader.temporary(stanza, entries) as pgbackrest:
             found = catalog.read(pgbackrest, stanza, [entry["number"] for entry in entries])
+            try:
+                if params["addresses"] is not None:
+                    heartbeat.require_unused(pgbackrest, stanza, found.current, params["addresses"], found)
+            except Refusal as error:
+                return {"problem": str(error), "in_use": True}
         for number, text in found.errors.items():
             if not text.startswith(catalog.NO_STANZA):
                 return {"problem": f"Cannot read repository {number}: {text}. {catalog.UNREADABLE}", "unreadable": True}
@@ -411,10 +427,19 @@ def members_of(module: AnsibleModule, local: LocalHost, hosts: list[Host]) -> li
     return members
 
 
+def require_unused(params: dict[str, Any], local: LocalHost, found: catalog.Catalog) -> None:
+    """Raise Refusal if another cluster is archiving to a readable repository."""
+    # Hosts on an isolated network can have the same addresses as the original cluster.
+    own = params["addresses"] or [] if any(host["configured"] for host in params["hosts"]) else []
+    heartbeat.require_unused(local.pgbackrest, params["stanza"], found.current, own, found)
+
+
 def choose_backup(module: AnsibleModule, local: LocalHost, members: list[recovery.Member]) -> dict[str, Any]:
     """Return the plan for the request as plain data. Raises Refusal."""
     params = module.params
     found = catalog.read(local.pgbackrest, local.settings.source, range(1, params["repositories"] + 1))
+    if not local.settings.clone:
+        require_unused(params, local, found)
     chosen = recovery.plan(found, requested(params), version=params["version"], now=time.time(), members=members)
     return {
         "backup": chosen.backup.label,
@@ -440,15 +465,14 @@ def guard(module: AnsibleModule, local: LocalHost) -> dict[str, Any]:
     unprepared = module.check_mode and not os.path.exists("/etc/systemd/system/pgbackrest-server.service")
     if params["absent"] or unprepared or any(host.system_identifier for host in hosts):
         return {}
-    backups: list[Backup] = []
-    for number in range(1, params["repositories"] + 1):
-        try:
-            backups += catalog.info(local.pgbackrest, params["stanza"], number).backups
-        except Refusal as error:
+    found = catalog.read(local.pgbackrest, params["stanza"], range(1, params["repositories"] + 1))
+    for number, error in found.errors.items():
+        if not error.startswith(catalog.NO_STANZA):
             remedy = f"{catalog.UNREADABLE}. If the secrets directory was lost, run disaster_recovery.yml with the recovery kit"
-            raise Refusal(f"Cannot read repository {number}: {error}", remedy) from error
-    if backups and not params["new_cluster"]:
-        newest = max(backups, key=lambda backup: backup.stop)
+            raise Refusal(f"Cannot read repository {number}: {error}", remedy)
+    require_unused(params, local, found)
+    if found.backups and not params["new_cluster"]:
+        newest = max(found.backups, key=lambda backup: backup.stop)
         raise Refusal(
             f"The PostgreSQL hosts have no data, but repository {newest.repository} contains backups of cluster {params['stanza']} "
             f"(the newest is {newest.label}). No new cluster was created",
@@ -527,6 +551,7 @@ def main() -> None:
             "port": {"type": "int", "default": 5432},
             "state_dir": {"type": "path", "default": "/var/lib/holdfast/restore"},
             "repositories": {"type": "int", "default": 1},
+            "addresses": {"type": "list", "elements": "str"},
             "sources": {"type": "str", "no_log": True},
             "clone": {"type": "str", "no_log": True},
             "process_max": {"type": "int", "default": 2},

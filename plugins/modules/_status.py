@@ -46,6 +46,10 @@ options:
     type: list
     elements: str
     default: []
+  destinations:
+    description: Run only these checks of the backup repositories and off-site targets, and fail on any finding.
+    type: list
+    elements: str
   questions:
     description: JSON containing the C(options) and C(candidates) (servers to try) for each query. Set by the action plugin.
     type: json
@@ -114,6 +118,7 @@ def main() -> None:
             "before": {"type": "str"},
             "enforce": {"type": "bool", "default": False},
             "exempt": {"type": "list", "elements": "str", "default": []},
+            "destinations": {"type": "list", "elements": "str"},
             # Ansible would mask each value of a mapping, and also a default, wherever it appears in the output.
             "questions": {"type": "json", "no_log": True},
         },

@@ -35,6 +35,11 @@ options:
     description: Whether to reuse a stanza that belongs to a previous cluster with the same name. Existing backups are kept.
     type: bool
     default: false
+  addresses:
+    description: Addresses of this cluster's hosts. If set, a stanza is not taken over while a primary at another address is using it.
+    type: list
+    elements: str
+    version_added: 0.4.0
   primary_only:
     description: Whether to skip the host if it is a PostgreSQL replica.
     type: bool
@@ -85,9 +90,11 @@ missing:
 """
 
 import time
+from collections.abc import Sequence
 
 from ansible.module_utils.basic import AnsibleModule
 
+from ..module_utils.pgbackrest import heartbeat
 from ..module_utils.pgbackrest.members import reachable_only
 from ..module_utils.pgbackrest.repository import Stanza, parse
 from ..module_utils.postgresql.sql import PSQL_OPTIONS, conninfo
@@ -133,6 +140,21 @@ def is_replica(module: AnsibleModule) -> bool:
     return out.strip() == "t"
 
 
+def require_unused(module: AnsibleModule) -> None:
+    """Fail the module if another cluster's primary is using a repository."""
+
+    def run(arguments: Sequence[str]) -> str:
+        code, out, err = pgbackrest(module, *arguments)
+        if code:
+            raise Refusal(f"pgBackRest cannot read its repositories: {err.strip() or out.strip()}")
+        return out
+
+    try:
+        heartbeat.require_unused(run, *(module.params[name] for name in ("stanza", "repositories", "addresses")))
+    except Refusal as error:
+        module.fail_json(msg=f"{error}. The repository was not modified.")
+
+
 def create(module: AnsibleModule, stanza: Stanza) -> list[str]:
     """Create or upgrade the stanza and return the actions performed. Fails the module on error."""
     code, out, err = change(module, "stanza-create", wait=bool(stanza.missing))
@@ -144,6 +166,8 @@ def create(module: AnsibleModule, stanza: Stanza) -> list[str]:
         return []
     if MISMATCH not in text:
         module.fail_json(msg=f"The stanza could not be created: {text}")
+    if module.params["addresses"]:
+        require_unused(module)
     if not (stanza.is_older(module.params["postgresql_version"]) or module.params["new_cluster"]):
         module.fail_json(
             msg=f"The repository contains backups of another cluster named {module.params['stanza']}. The repository was not modified. "
@@ -164,6 +188,7 @@ def main() -> None:
             "repositories": {"type": "list", "elements": "int", "required": True},
             "postgresql_version": {"type": "str", "required": True},
             "new_cluster": {"type": "bool", "default": False},
+            "addresses": {"type": "list", "elements": "str"},
             "primary_only": {"type": "bool", "default": False},
             "port": {"type": "int", "default": 5432},
         },

@@ -9,7 +9,14 @@ from harness.lab import Lab
 from testinfra.host import Host
 
 FOLDER = "/usr/local/lib/holdfast/programs"
-ON_POSTGRESQL = {"etcd-leader-away", "patroni-follow", "patroni-guard", "patroni-start-check", "pgbackrest-replica"}
+ON_POSTGRESQL = {
+    "etcd-leader-away",
+    "patroni-follow",
+    "patroni-guard",
+    "patroni-start-check",
+    "pgbackrest-heartbeat",
+    "pgbackrest-replica",
+}
 ON_MONITORED = {"holdfast-check", "holdfast-metrics"}
 ON_CONVERGED = ON_POSTGRESQL | {
     "pgbouncer-hold",

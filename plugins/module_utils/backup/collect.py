@@ -105,12 +105,7 @@ def _local(context: Context, deep: bool) -> list[Entry]:
 
 
 def _remote(target: offsite.Target) -> list[Entry]:
-    return [entry for engine in manifests.ENGINES for entry in remote_entries(target, engine)]
-
-
-def remote_entries(target: offsite.Target, engine: str) -> list[Entry]:
-    """Return an engine's backups in an off-site target. Raises Refusal."""
-    return [_entry(found, target.name, 0) for found in target.read(engine)]
+    return [_entry(found, target.name, 0) for engine in manifests.ENGINES for found in target.read(engine)]
 
 
 def _days(rule: Mapping[str, int] | None) -> int:
@@ -136,11 +131,16 @@ def plan_retention(context: Context, engine: str) -> list[retention.Decision]:
     if not entry:
         return []
     rule = retention.parse_rule(entry, f"backup_retention: {engine}")
-    return plan_items([_entry(item, LOCAL, 0) for item in store.read(context.backup_dir, engine)], context, rule)
+    return plan_items(store.read(context.backup_dir, engine), LOCAL, context, rule)
 
 
-def plan_items(entries: Sequence[Entry], context: Context, rule: retention.Rule) -> list[retention.Decision]:
-    """Return the retention decisions for the entries, taking drill results into account."""
+def plan_items(
+    backups: Sequence[store.Found], repository: str, context: Context, rule: retention.Rule
+) -> list[retention.Decision]:
+    """Return the retention decisions for this cluster's backups in a repository, taking drill results into account."""
+    # Another cluster's backups must neither expire nor displace this cluster's.
+    own = (found for found in backups if not found.manifest or found.manifest.cluster == context.cluster)
+    entries = [_entry(found, repository, 0) for found in own]
     proofs, _faults = store.read_proofs(context.backup_dir)
     return retention.plan(
         backup_catalog.items(backup_catalog.with_proofs(entries, proofs)), rule, clock.now().timestamp()

@@ -49,6 +49,11 @@ class Context:
         return self.config["cluster"]
 
     @property
+    def addresses(self) -> list[str]:
+        """Addresses of the cluster's database and backup hosts."""
+        return list(self.config.get("addresses", ()))
+
+    @property
     def backup_dir(self) -> str:
         """Directory for file-based backups, or an empty string if this host stores none."""
         return self.config["backup_dir"]

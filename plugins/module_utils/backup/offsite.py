@@ -6,25 +6,30 @@ listed and the next run resumes with the missing files.
 
 Encrypted copies use authenticated encryption. Unencrypted copies include an HMAC of the manifest, which lists the checksums of all files.
 The HMAC key is never uploaded.
+
+A prefix belongs to the one cluster that its OWNER file names. That file is not encrypted, so every cluster can read it.
 """
 
 from __future__ import annotations
 
 import base64
 import datetime
+import glob
 import hashlib
 import hmac
 import json
 import os
 import pwd
+import re
+import secrets
 import shutil
 import tempfile
 import urllib.parse
 from collections.abc import Iterable, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from typing import Any
 
-from ..files.content import give, make_folders
+from ..files.content import give, make_folders, replace_file
 from ..progress.command import run_program
 from ..refusal import Refusal
 from . import backup_catalog, clock, retention, store
@@ -34,6 +39,10 @@ from .jobs import Job
 
 LIST_SECONDS = 300
 KEYED_DIGEST = "manifest.hmac"
+OWNER = "holdfast-owner.json"
+# An engine's directory after encryption: one block of 16 bytes in base32hex (https://rclone.org/crypt/#name-encryption).
+_ENCRYPTED_NAME = re.compile(r"[0-9a-v]{26}")
+_OTHER_PREFIX = "Give each cluster its own prefix in backup_offsite"
 # Longer than the job timeout.
 SIGNATURE_LASTS = datetime.timedelta(days=2)
 _BASE, _CRYPT = "base", "store"
@@ -52,18 +61,15 @@ class Target:
         self._declared = declared
         self._context = context
         self.encrypted = bool(declared.get("crypt_password"))
-        self._key = declared.get("digest_key") or ""
-        self._environment = _settings(declared, self._base())
-
-    def _base(self) -> str:
-        declared = self._declared
-        root = declared["bucket"] if declared["type"] == "s3" else declared["container"]
-        prefix = (declared.get("prefix") or self._context.cluster).strip("/")
-        return f"{_BASE}:{root}/{prefix}"
+        self.digest_key = declared.get("digest_key") or ""
+        bucket = declared["bucket"] if declared["type"] == "s3" else declared["container"]
+        # The rclone path of the prefix, without decryption.
+        self.base = f"{_BASE}:{bucket}/{(declared.get('prefix') or context.cluster).strip('/')}"
+        self._environment = _settings(declared, self.base)
 
     def path(self, *parts: str) -> str:
         """Return the rclone path of a location in this target."""
-        root = f"{_CRYPT}:" if self.encrypted else f"{self._base()}/"
+        root = f"{_CRYPT}:" if self.encrypted else f"{self.base}/"
         return root + "/".join(parts)
 
     def rclone(self, *arguments: str, seconds: float | None = None, given: str | None = None) -> str:
@@ -82,15 +88,8 @@ class Target:
 
     def files(self, engine: str) -> dict[str, dict[str, int]]:
         """Return the sizes of an engine's files, by label and path. Raises Refusal."""
-        try:
-            text = self.rclone("lsjson", "--recursive", "--files-only", self.path(engine), seconds=LIST_SECONDS)
-        except Refusal as error:
-            # Object stores have no empty directories.
-            if "directory not found" in str(error):
-                return {}
-            raise
         found: dict[str, dict[str, int]] = {}
-        for entry in json.loads(text):
+        for entry in _list(self, self.path(engine), "--recursive", "--files-only"):
             label, _slash, path = entry["Path"].partition("/")
             sizes = found.setdefault(label, {})
             if path != KEYED_DIGEST:
@@ -125,8 +124,8 @@ class Target:
         # sync overwrites leftovers from an interrupted run or from another backup with the same label.
         self.rclone("sync", without, "--checksum", folder, place)
         self.verify(folder, place, without)
-        if self._key:
-            self.rclone("rcat", f"{place}/{KEYED_DIGEST}", given=_keyed_digest(self._key, engine, folder))
+        if self.digest_key:
+            self.rclone("rcat", f"{place}/{KEYED_DIGEST}", given=_keyed_digest(self.digest_key, engine, folder))
         self.rclone("copyto", os.path.join(folder, manifests.FILE_NAME), f"{place}/{manifests.FILE_NAME}")
 
     def verify(self, folder: str, place: str, *options: str) -> None:
@@ -174,9 +173,9 @@ class Target:
             shutil.rmtree(partial)
             raise Refusal(f"Backup {label} in {self.name} is damaged: {'; '.join(found.problems)}")
         if (
-            self._key
+            self.digest_key
             and not trust
-            and not hmac.compare_digest(keyed, _keyed_digest(self._key, engine, partial).encode())
+            and not hmac.compare_digest(keyed, _keyed_digest(self.digest_key, engine, partial).encode())
         ):
             shutil.rmtree(partial)
             raise Refusal(
@@ -187,10 +186,104 @@ class Target:
         return store.publish(partial)
 
 
-def _keyed_digest(key: str, engine: str, folder: str) -> str:
+def _list(target: Target, path: str, *options: str) -> list[dict[str, Any]]:
+    try:
+        return list(json.loads(target.rclone("lsjson", *options, path, seconds=LIST_SECONDS)))
+    except Refusal as error:
+        # Object stores have no empty directories.
+        if "directory not found" in str(error):
+            return []
+        raise
+
+
+def list_root(target: Target) -> list[str]:
+    """Return the names directly under a target's prefix, without decrypting them. Raises Refusal."""
+    return [entry["Name"] for entry in _list(target, target.base)]
+
+
+def verify_secret(target: Target) -> None:
+    """Raise Refusal unless a target's secret decrypts its copies, or authenticates one of them. An empty target passes."""
+    remedy = "Restore its secret from the recovery kit or with recover_secrets.yml, or start over with a new prefix"
+    if target.encrypted:
+        # rclone skips the names that it cannot decrypt, so with a wrong passphrase the target appears to be empty.
+        is_used = any(map(_ENCRYPTED_NAME.fullmatch, list_root(target)))
+        if is_used and not any(entry["Name"] in manifests.ENGINES for entry in _list(target, target.path())):
+            raise Refusal(f"The copies in {target.name} were encrypted with a different passphrase", remedy)
+        return
+    engines = [engine for engine in list_root(target) if engine in manifests.ENGINES]
+    listed = ((engine, entry["Path"]) for engine in engines for entry in _list(target, target.path(engine), "-R"))
+    signed = sorted((os.path.dirname(path), engine) for engine, path in listed if path.endswith(f"/{KEYED_DIGEST}"))
+    # The newest copy may be incomplete or modified.
+    for label, engine in signed[:-4:-1]:
+        with suppress(Refusal):
+            text, digest = (
+                target.rclone("cat", target.path(engine, label, name), seconds=LIST_SECONDS)
+                for name in (manifests.FILE_NAME, KEYED_DIGEST)
+            )
+            if digest == _sign(target.digest_key, engine, text.encode()):
+                return
+    if signed:
+        raise Refusal(f"The copies in {target.name} were signed with a different secret", remedy)
+
+
+def require_own(context: Context, target: Target, *, take_over: bool = False) -> dict[str, Any]:
+    """Return a target's OWNER file, or {} if it has none. Raises Refusal if another cluster uses the target.
+
+    A copy of the inventory has the same name and secrets, so the owner must also share an address with this cluster, or have been
+    recorded by this host. Replacing some hosts, or renumbering all of them, therefore keeps the ownership.
+    With take_over, the name suffices.
+    """
+    location = target.base.partition(":")[2]
+    if OWNER not in list_root(target):
+        # Release 0.3 wrote no such file.
+        copies = (found.manifest for engine in manifests.ENGINES for found in target.read(engine))
+        names = {manifest.cluster for manifest in copies if manifest}
+        if names and context.cluster not in names:
+            raise Refusal(f"{location} contains copies of cluster {', '.join(sorted(names))}", _OTHER_PREFIX)
+        return {}
+    text = target.rclone("cat", f"{target.base}/{OWNER}", seconds=LIST_SECONDS)
+    remedy = f"{_OTHER_PREFIX}. If that cluster no longer exists, delete {location}/{OWNER}"
+    try:
+        owner = json.loads(text)
+        shares_host = owner["host_id"] in _host_ids(context) or set(owner["addresses"]) & set(context.addresses)
+        if not (owner["cluster"] == context.cluster and (shares_host or take_over)):
+            addresses = ", ".join(owner["addresses"])
+            raise Refusal(f"{location} is used by another cluster, {owner['cluster']} at {addresses}", remedy)
+    except (ValueError, LookupError, TypeError) as error:
+        raise Refusal(f"{location}/{OWNER} does not name a cluster", remedy) from error
+    return dict(owner)
+
+
+def claim(context: Context, target: Target, *, take_over: bool = False) -> bool:
+    """Record this cluster as a target's owner, which must precede every write. Returns whether the record changed.
+
+    Raises Refusal as require_own does, or if the passphrase does not decrypt the copies.
+    """
+    if target.encrypted:
+        verify_secret(target)
+    recorded = require_own(context, target, take_over=take_over)
+    if not _host_ids(context):
+        make_folders(context.state_dir)
+        replace_file(os.path.join(context.state_dir, f"host-id-{secrets.token_hex(8)}"), "", mode=0o644)
+    owner = {"cluster": context.cluster, "addresses": context.addresses, "host_id": _host_ids(context)[0]}
+    if owner != recorded:
+        target.rclone("rcat", f"{target.base}/{OWNER}", given=json.dumps(owner), seconds=LIST_SECONDS)
+    return owner != recorded
+
+
+def _host_ids(context: Context) -> list[str]:
+    # The ID is a file name, so that root need not open a file that the backup user controls.
+    return sorted(glob.glob("host-id-*", root_dir=context.state_dir))
+
+
+def _sign(key: str, engine: str, manifest: bytes) -> str:
     """Return HMAC-SHA256 (RFC 2104) of a backup's engine and manifest, in hexadecimal."""
+    return hmac.new(key.encode(), f"{engine}\n".encode() + manifest, hashlib.sha256).hexdigest()
+
+
+def _keyed_digest(key: str, engine: str, folder: str) -> str:
     with open(os.path.join(folder, manifests.FILE_NAME), "rb") as file:
-        return hmac.new(key.encode(), f"{engine}\n".encode() + file.read(), hashlib.sha256).hexdigest()
+        return _sign(key, engine, file.read())
 
 
 def _taken_out(path: str) -> bytes:
@@ -338,6 +431,11 @@ def upload(context: Context, job: Job) -> Result:
     done: dict[str, list[str]] = {}
     size, errors = 0, []
     for target in targets(context, job.options.get("targets") or []):
+        try:
+            claim(context, target)
+        except Refusal as error:
+            errors.append(str(error))
+            continue
         for engine in engines:
             try:
                 labels, carried = _upload(context, target, engine)

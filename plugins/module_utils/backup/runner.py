@@ -177,7 +177,14 @@ def _metrics(context: Context, _job: Job) -> Result:
 def prune(context: Context, job: Job) -> Result:
     """Delete expired local and off-site backups. Raises Refusal."""
     gone: dict[str, list[str]] = {}
-    size = 0
+    size, targets, errors = 0, [], []
+    for target in offsite.targets(context):
+        try:
+            offsite.claim(context, target)
+            targets.append(target)
+        except Refusal as error:
+            # Local backups must still expire, or the disk would fill up.
+            errors.append(str(error))
     for engine in job.options.get("engines") or list(manifests.ENGINES):
         with contexts.lock(engine, job.wait, f"job {job.name}"), contexts.lock(STORE, job.wait, f"job {job.name}"):
             store.sweep(context.backup_dir, engine)
@@ -186,8 +193,10 @@ def prune(context: Context, job: Job) -> Result:
                 store.remove(context.backup_dir, engine, label, reason, clock.stamp())
                 gone.setdefault(engine, []).append(label)
                 size += found.manifest.bytes if found.manifest else 0
-            for target in offsite.targets(context):
+            for target in targets:
                 gone.setdefault(engine, []).extend(_prune_target(context, target, engine))
+    if errors:
+        raise Refusal("; ".join(errors))
     return Result(f"{sum(map(len, gone.values()))} deleted", gone, size)
 
 
@@ -201,7 +210,7 @@ def doomed_off_site(context: Context, target: offsite.Target, engine: str) -> li
     rule = offsite.rule_of(context, target.name, engine)
     if rule is None:
         return []
-    plan = collect.plan_items(collect.remote_entries(target, engine), context, rule)
+    plan = collect.plan_items(target.read(engine), target.name, context, rule)
     return [(item.label, item.reason) for item in plan if not item.keep]
 
 

@@ -111,6 +111,8 @@ ELSEWHERE = frozenset(
         "authorities_apart",
         "authority_known",
         "authority_shared",
+        "backup_destination_shared",
+        "backup_passphrase",
         "backups_answer",
         "certificate_in_use",
         "check_ran",

@@ -36,6 +36,11 @@ class Catalog:
         """Return the timelines of a system identifier, merged across all repositories."""
         return timelines.merge(found for key, found in self.archives.items() if key[1] == system_identifier)
 
+    def last_archived(self, number: int) -> float:
+        """Return the Unix time at which a repository last received a WAL segment, or 0 if it has none."""
+        found = (line for key, archive in self.archives.items() if key[0] == number for line in archive.values())
+        return max((moment for line in found for moment in line.segments.values()), default=0)
+
 
 def info(run: Run, stanza: str, number: int) -> Stanza:
     """Return `pgbackrest info` for one repository. Raises Refusal if it is unreadable, for which pgBackRest itself exits 0."""

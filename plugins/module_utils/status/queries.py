@@ -11,7 +11,7 @@ from typing import Any
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 
 from ..apt import versions
-from ..backup import context, overview
+from ..backup import context, destinations, overview
 from ..backup.valkey.restore import STATE_FILE
 from ..etcd import observe as etcd
 from ..files.content import read_text
@@ -136,6 +136,7 @@ QUESTIONS = {
         is_alone=True,
     ),
     "backup": Question(_backup, {"config": {"type": "path", "default": context.CONFIG}}),
+    "destinations": Question(lambda _run, options: _reported(destinations.inspect(options)), destinations.ARGUMENTS),
     "programs": Question(_programs, {"names": {"type": "list", "elements": "str", "required": True}}),
     "clients": Question(
         lambda run, options: _reported(clients.inspect(run, options)), clients.ARGUMENTS, is_alone=True

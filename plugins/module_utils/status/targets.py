@@ -10,7 +10,7 @@ from collections.abc import Collection, Mapping, Sequence
 OWN = ("host", "served", "haproxy", "pgbouncer", "backup", "queries", "tuning")
 WHOLE = {"patroni": "postgresql", "routes": "postgresql", "etcd": "etcd", "valkey": "valkey"}
 # Additional queries for health checks.
-OWN_RULES = ("programs", "clients", "member", "requirements")
+OWN_RULES = ("programs", "destinations", "clients", "member", "requirements")
 WHOLE_RULES = {"replication": "postgresql", "shards": "valkey", "trends": "monitoring"}
 
 

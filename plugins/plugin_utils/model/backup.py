@@ -3,9 +3,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from ...module_utils.pgbackrest import access
 from . import extensions, secrets
-from .cluster import Cluster, Host, Plan, Values, only, unique
+from .cluster import POSTGRESQL_SOCKET_DIR, Cluster, Host, Plan, Values, only, unique
 from .valkey import sentinel_port
 
 STATE_DIR = "/var/lib/holdfast/backup-jobs"
@@ -47,13 +49,13 @@ def repository_directories(host: Host) -> list[str]:
     return unique(entry["path"] for entry in repositories(host) if entry["direct"] and entry["type"] in LOCAL_TYPES)
 
 
-def _without_secrets(entry: Values) -> Plan:
+def _without_secrets(entry: Values, generated: Callable[[str], Plan] = secrets.generated) -> Plan:
     def given(key: str) -> Plan:
         return secrets.variable("pgbackrest_repositories", entry["name"], key)
 
     hidden = {key: given(key) for key in ("key", "key_secret", "options", "passphrase") if key in entry}
     if entry["direct"] and entry["encrypt"] and not entry.get("passphrase"):
-        hidden["passphrase"] = secrets.generated(f"pgbackrest_{entry['name']}")
+        hidden["passphrase"] = generated(f"pgbackrest_{entry['name']}")
     return {**entry, **hidden, "storage": access.storage_options({**entry, **hidden})}
 
 
@@ -76,6 +78,7 @@ def pgbackrest_plan(cluster: Cluster, host: Host) -> Plan:
         "own_repositories": own,
         "directories": [{"path": path, "owner": "postgres", "mode": "0750"} for path in repository_directories(host)],
         "sources": sources,
+        "addresses": cluster.data_addresses(host),
         "without_down": _without_down(host, sources),
         # The TLS server does not start without an authorized client.
         "peers": sorted({*cluster.group("postgresql"), *cluster.group("backup")} - {host.name}) or [host.name],
@@ -86,15 +89,41 @@ def pgbackrest_plan(cluster: Cluster, host: Host) -> Plan:
         "all_down": bool(down) and len(down) == len(listed),
         # A host that takes backups checks every member.
         "can_check": available and (not cluster.down(host, "postgresql") if own else host.runs("postgresql")),
-        # Patroni calls this path (create_replica_methods).
         "programs": [
+            # Patroni calls this path (create_replica_methods).
             host.program(
                 "pgbackrest-replica",
                 command="/usr/local/lib/holdfast/pgbackrest-replica",
                 user="postgres",
                 settings={"wal_dir": host.wal_dir},
-            )
+            ),
+            host.program(
+                "pgbackrest-heartbeat",
+                user="postgres",
+                settings={
+                    "stanza": host["cluster_name"],
+                    "repositories": [entry["number"] for entry in listed],
+                    "address": host.address,
+                    "data_dir": host["patroni_data_dir"],
+                    "socket": f"{POSTGRESQL_SOCKET_DIR}/.s.PGSQL.{host.ports['postgresql']}",
+                },
+            ),
         ],
+    }
+
+
+def destinations(cluster: Cluster, host: Host) -> Plan:
+    """Return the options of the `destinations` query, or nothing if the host accesses no repository or off-site target itself."""
+    listed = [entry for entry in repositories(host) if entry["direct"]] if host.runs_pgbackrest else []
+    targets = host["backup_offsite"] if host.name in cluster.group("backup")[:1] else []
+    if not (listed or targets):
+        return {}
+    return {
+        "checks": ["passphrases", "owners"],
+        "cluster": host["cluster_name"],
+        "addresses": cluster.data_addresses(host),
+        "repositories": [_without_secrets(entry, secrets.if_generated) for entry in listed],
+        "offsite": [_offsite(target, secrets.if_generated) for target in targets],
     }
 
 
@@ -125,6 +154,7 @@ def plan(cluster: Cluster, host: Host) -> Plan:
     common = {
         "enabled": host.runs_backup_jobs,
         "stores_files": stores_files,
+        "has_offsite": stores_files and bool(host["backup_offsite"]),
         "engines": [
             ENGINES[kind] for kind in ("pgbackrest", "logical", "valkey") if kind in kinds and host.runs_backup_jobs
         ],
@@ -162,6 +192,7 @@ def plan(cluster: Cluster, host: Host) -> Plan:
     }
     settings = {
         "cluster": host["cluster_name"],
+        "addresses": cluster.data_addresses(host),
         "user": common["user"],
         "backup_dir": host["backup_dir"] if stores_files else "",
         "state_dir": STATE_DIR,
@@ -188,12 +219,12 @@ def _receives_valkey(target: str, jobs: list[Values]) -> bool:
     )
 
 
-def _offsite(target: Values) -> Plan:
+def _offsite(target: Values, generated: Callable[[str], Plan] = secrets.generated) -> Plan:
     """Return references to an off-site target's settings. Without encryption, the generated secret is used as the digest key."""
     found = {key: secrets.variable("backup_offsite", target["name"], key) for key in target}
     if not target.get("crypt_password"):
         purpose = "crypt_password" if target.get("encrypt", True) else "digest_key"
-        found[purpose] = secrets.generated(f"offsite_{target['name']}")
+        found[purpose] = generated(f"offsite_{target['name']}")
     return found
 
 

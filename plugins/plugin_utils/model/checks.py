@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from . import balancer, etcd, patroni, secrets, tls, valkey
+from . import backup, balancer, etcd, patroni, secrets, tls, valkey
 from .cluster import Cluster, Host, Plan, only
 
 # The parameters that are compared between members.
@@ -37,6 +37,8 @@ def plan(cluster: Cluster, host: Host) -> Plan:
         queries |= {"haproxy": {}, "pgbouncer": {"socket": host.pgbouncer_socket}}
     if host.runs_backup_jobs:
         queries["backup"] = {}
+    if destinations := backup.destinations(cluster, host):
+        queries["destinations"] = destinations
     if host.runs("etcd"):
         queries["etcd"] = etcd.connection(cluster, host)
     if host.runs("postgresql"):

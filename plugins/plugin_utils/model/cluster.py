@@ -245,7 +245,7 @@ class Host:
             *only(member and self["patroni_fencing_command"], "patroni-fencing"),
             *only(member, "patroni-start-check"),
             *only(balancer, "pgbouncer-hold", "pgbouncer-reload", "pgbouncer-renew"),
-            *only(member and self.archiving, "pgbackrest-replica"),
+            *only(member and self.archiving, "pgbackrest-replica", "pgbackrest-heartbeat"),
             *only(self.runs_backup_jobs, "holdfast-backup"),
             *only(valkey and self["valkey_respread"] and not self.replicates_valkey(), "valkey-respread"),
             *only(valkey, "valkey-yield"),
@@ -307,6 +307,11 @@ class Cluster:
     def addresses(self, host: Host, group: str) -> dict[str, str]:
         """Return the addresses at which a host reaches the members of a group."""
         return {name: str(host["cluster_addresses"][name]) for name in self.group(group)}
+
+    def data_addresses(self, host: Host) -> list[str]:
+        """Return the addresses of the database and backup hosts, which identify the cluster to a backup destination."""
+        groups = ("postgresql", "valkey", "backup")
+        return sorted({address for group in groups for address in self.addresses(host, group).values()})
 
     def urls(self, host: Host, group: str, port: str) -> list[str]:
         """Return the URL of a port on each member of a group."""

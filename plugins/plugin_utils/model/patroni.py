@@ -201,6 +201,7 @@ def _configuration(cluster: Cluster, host: Host, facts: Facts) -> Plan:
             "version": str(postgresql["version"]),
             "port": port,
             "shared_buffers": str(local["shared_buffers"]),
+            "addresses": cluster.data_addresses(host),
             "repositories": len(host["pgbackrest_repositories"]) if host.archiving else 0,
         },
     }

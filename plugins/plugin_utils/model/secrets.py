@@ -29,6 +29,11 @@ def generated(name: str) -> Plan:
     return {KEY: "generated", "name": name}
 
 
+def if_generated(name: str) -> Plan:
+    """Return a reference to a generated secret that, if its file is missing, yields a value that opens nothing."""
+    return if_exists([name], generated(name), "NotGeneratedYet")
+
+
 def existing(*names: str) -> Plan:
     """Return a reference to the files' contents as a list, skipping missing files. Inside a list, it is expanded in place."""
     return {KEY: "existing", "names": list(names)}

@@ -32,7 +32,8 @@ def decide(run: Run, host: str) -> dict[str, Any]:
         ],
         "sources": [source],
         "options": {"clone": json.dumps(clone), "repositories": 1, "process_max": pgbackrest["process_max"]},
-        "preview": {**preview_options(run), "stanza": name},
+        # The source is only read, so it may be in use.
+        "preview": {**preview_options(run), "stanza": name, "addresses": None},
         "is_new": not any(_is_cloning(one["state"]) or one["system_identifier"] for one in inspected),
         # An interrupted restore leaves an incomplete data directory.
         "skip_rules": steps(postgresql_data_dir=scopes == {plan["name"]}),

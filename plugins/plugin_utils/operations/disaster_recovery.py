@@ -44,7 +44,11 @@ def decide(run: Run, host: str) -> dict[str, Any]:
             f"PostgreSQL was already recovered with {options}. Complete the recovery with the same options."
         )
 
-    if run.first("previewed", "unreadable") or not run.first("previewed", "summary"):
+    # Hosts on an isolated network can have the same addresses as the original cluster.
+    if not any(run.of(one, "probe").get("patroni", {}).get("scope") for one in run.members):
+        preview["addresses"] = []
+    is_fatal = run.first("previewed", "unreadable") or run.first("previewed", "in_use")
+    if is_fatal or not run.first("previewed", "summary"):
         problems += [f"{one}: {text}." for one in run.managed if (text := run.of(one, "previewed").get("problem"))]
 
     if fetched := run.first("fetched", "output"):

@@ -58,6 +58,8 @@ RULES = {
         "backup_job_never_ran",
         "backup_missing",
         "backup_checksum_errors",
+        "backup_passphrase",
+        "backup_destination_shared",
     ),
     "data-gone": ("data_checksums",),
     "valkey-slots": (

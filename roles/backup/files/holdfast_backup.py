@@ -140,6 +140,20 @@ def fetch_valkey(host: Context, _options: argparse.Namespace) -> object:
     return {"changed": fetched, "label": found.label, "moment": found.manifest.position["moment"], "warnings": problems}
 
 
+def claim(host: Context, options: argparse.Namespace) -> object:
+    """Record this cluster as the owner of its off-site targets. An unreachable target is claimed by the next upload."""
+    changed, unreachable = False, []
+    for target in offsite.targets(host):
+        try:
+            changed |= offsite.claim(host, target, take_over=options.take_over)
+        except Refusal as error:
+            # rclone's own errors have no remedy. An outage must not block a deployment or a recovery.
+            if error.remedy:
+                raise
+            unreachable.append(str(error))
+    return {"changed": changed, "unreachable": unreachable}
+
+
 def restore_logical(host: Context, options: argparse.Namespace) -> object:
     """Restore a dump, or a single database or table from a physical backup."""
     runner.end_on_signals()
@@ -221,6 +235,7 @@ def parser() -> argparse.ArgumentParser:
     add("verify", verify)
     add("deletions", deletions)
     add("fetch-valkey", fetch_valkey)
+    add("claim", claim).add_argument("--take-over", action="store_true", help="replace a lost cluster of the same name")
     copy = add("fetch", fetch)
     for name in ("target", "engine", "label"):
         copy.add_argument(name)

@@ -12,6 +12,14 @@
         programs: "{{ cluster_plan.backup.programs }}"
       register: __backup_installed
 
+    # Only disaster_recovery.yml pauses the jobs, and it has verified that the previous owner is gone.
+    - name: Claim the off-site targets
+      holdfast.persistence._backup_command:
+        arguments: "{{ ['claim', '--take-over'] if __backup_paused | default(false) else ['claim'] }}"
+      when:
+        - cluster_plan.backup.has_offsite and not ansible_check_mode
+        - __backup_installed is changed or __backup_paused | default(false)
+
     # Schedule the jobs after the installation, because a timer may fire immediately.
     - name: Schedule the jobs
       holdfast.persistence.backup_schedule:

@@ -10,6 +10,7 @@
     new_cluster: >-
       {{ cluster_plan.name in [__options.confirm_new_cluster | default(''), __options.confirm_restore | default('')]
          or __options.upgrade_action | default('') == 'rollback' }}
+    addresses: "{{ cluster_plan.pgbackrest.addresses }}"
     port: "{{ cluster_plan.ports.postgresql }}"
     primary_only: "{{ 'postgresql' in group_names }}"
   # pgBackRest locks the stanza on every host that it contacts.

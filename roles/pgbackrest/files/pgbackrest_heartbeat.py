@@ -1,0 +1,53 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Write a heartbeat to every repository while this host's PostgreSQL is a primary that archives WAL. See pgbackrest/heartbeat.py."""
+
+from __future__ import annotations
+
+import functools
+import json
+import os
+import sys
+import time
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import read_text
+from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import heartbeat
+from ansible_collections.holdfast.persistence.plugins.module_utils.progress.command import run_program
+from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+
+SETTINGS = "/etc/holdfast/pgbackrest-heartbeat.json"
+
+
+def is_archiving(settings: Mapping[str, Any]) -> bool:
+    """Return whether the local server is a running primary that archives WAL. This needs no connection slot."""
+    data = settings["data_dir"]
+    is_primary = os.path.exists(settings["socket"]) and not os.path.exists(f"{data}/standby.signal")
+    return is_primary and "archive-push" in read_text(f"{data}/postgresql.conf")
+
+
+def pgbackrest(stanza: str, arguments: Sequence[str]) -> str:
+    """Run pgBackRest and return its output. Raises Refusal."""
+    # An unreachable repository must not delay the others' heartbeats for long.
+    return run_program(["pgbackrest", f"--stanza={stanza}", *arguments], seconds=heartbeat.INTERVAL_SECONDS)
+
+
+def main() -> int:
+    """Run until terminated."""
+    settings = json.loads(read_text(SETTINGS))
+    run, was_failing = functools.partial(pgbackrest, settings["stanza"]), False
+    while True:
+        due = time.monotonic() + heartbeat.INTERVAL_SECONDS
+        try:
+            if is_archiving(settings):
+                heartbeat.write(run, settings["stanza"], settings["repositories"], settings["address"])
+            was_failing = False
+        except (Refusal, OSError) as error:
+            if not was_failing:
+                print(f"cannot write the heartbeat: {error}", flush=True)
+            was_failing = True
+        time.sleep(max(0, due - time.monotonic()))
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,49 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Playbooks neither take over a repository that is in use nor accept a passphrase that cannot open it."""
+
+from __future__ import annotations
+
+import subprocess
+from pathlib import Path
+
+import pytest
+from harness import INVENTORIES, workload
+from harness.lab import Lab
+from harness.snapshots import create_hosts
+
+WRONG = "does not open the backups"
+
+
+@pytest.mark.nondestructive
+def test_wrong_passphrase_is_noticed_and_never_deployed(
+    lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("HOLDFAST_KIT_PASSPHRASE", "the passphrase of a test kit")
+    kit, secret = tmp_path / "lab.kit", lab.secrets / "pgbackrest_main"
+    original = secret.read_text()
+    secret.write_text("AnotherPassphraseOf32Characters0\n")
+    try:
+        workload.refused(lab, WRONG, "recovery_kit", recovery_kit=kit)
+        assert not kit.exists()
+        assert WRONG in workload.findings(lab, "backup_passphrase")["main"]
+        workload.refused(lab, WRONG, "site", "--check")
+        workload.refused(lab, WRONG, "site", "--tags=pgbackrest")
+        workload.refused(lab, WRONG, "rotate_certificates")
+    finally:
+        secret.write_text(original)
+    assert "were verified" in lab.play("recovery_kit", recovery_kit=kit).stdout
+    workload.check(lab, "critical")
+
+
+def test_recovery_starts_only_when_the_idle_original_is_gone(lab: Lab) -> None:
+    rehearsal = Lab.load([INVENTORIES / "sites/rehearsal"])
+    create_hosts(rehearsal)
+    running = f"its primary at {lab.addresses[lab.leader()]} is writing to repository 1. To rehearse"
+    workload.refused(rehearsal, running, "disaster_recovery", "--check")
+    workload.refused(rehearsal, running, "disaster_recovery", confirm_restore="lab")
+    workload.refused(rehearsal, running, "site", confirm_new_cluster="lab")
+    workload.refused(rehearsal, running, "destroy", confirm_destroy="lab", destroy_repositories=True)
+    assert not rehearsal.hosts["node4"].file("/etc/holdfast").exists
+
+    subprocess.run(["docker", "kill", *(f"{lab.name}-{host}" for host in lab.hosts)], check=True)
+    assert "Found backup" in rehearsal.play("disaster_recovery", "--check").stdout

@@ -1,0 +1,230 @@
+# SPDX-License-Identifier: Apache-2.0
+"""With real pgBackRest, a repository that is in use is not taken over, and a passphrase that cannot open it is noticed."""
+
+from __future__ import annotations
+
+import contextlib
+import importlib
+import json
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import plans
+import pytest
+from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import reader
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations import disaster_recovery
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations.run import Run
+from harness import playbook
+from postgresql_releases import SUITES, lay_out, unpack
+from run_module import finish, start
+
+pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="runs pgBackRest as postgres")
+UTILS = "ansible_collections.holdfast.persistence.plugins.module_utils"
+VERSIONS = {"bookworm": 15, "trixie": 17, "forky": 18}
+ORIGINAL, PASSPHRASE = "198.18.0.11", "the passphrase of the repository"
+
+
+@dataclass
+class Repository:
+    """A stanza named lab, and the data directory that it was created from."""
+
+    entry: dict[str, Any]
+    data: Path
+
+    def run(self, arguments: Sequence[str]) -> str:
+        """Run pgBackRest as the original primary does."""
+        needs_data = {"archive-push", "stanza-create"} & set(arguments)
+        own = [f"--pg1-path={self.data}", f"--lock-path={self.data}/lock"] if needs_data else []
+        if "archive-push" in arguments:
+            # The agent runs as postgres and owns its temporary directory.
+            Path(arguments[-1]).parent.chmod(0o755)
+        with reader.temporary("lab", [self.entry]) as pgbackrest:
+            return pgbackrest([*own, *arguments])
+
+    def beat(self) -> None:
+        """Write one heartbeat."""
+        load("pgbackrest.heartbeat").write(self.run, "lab", [1], ORIGINAL)
+
+    def age(self, seconds: int) -> None:
+        """Backdate every file."""
+        for path in Path(self.entry["path"]).rglob("*"):
+            os.utime(path, (time.time() - seconds,) * 2)
+
+
+def load(name: str) -> Any:
+    return importlib.import_module(f"{UTILS}.{name}")
+
+
+@pytest.fixture(scope="module", params=SUITES)
+def server(request: pytest.FixtureRequest) -> Iterator[Path]:
+    """A directory with a release's pgBackRest and an initialized data directory."""
+    with tempfile.TemporaryDirectory() as name:
+        root = Path(name)
+        root.chmod(0o755)
+        shutil.chown(root, "postgres")
+        initdb = lay_out(request.param, VERSIONS[request.param], root) / "initdb"
+        subprocess.run([initdb, "--no-sync", "--locale=C", root / "data"], user="postgres", cwd="/", check=True)
+        (root / "pgbackrest").symlink_to(unpack(request.param, "pgbackrest") / "run/pgbackrest")
+        yield root
+
+
+@pytest.fixture
+def repository(server: Path, monkeypatch: pytest.MonkeyPatch) -> Repository:
+    monkeypatch.setenv("PATH", f"{server}:{os.environ['PATH']}")
+    shutil.rmtree(server / "repository", ignore_errors=True)
+    entry = {"name": "main", "number": 1, "type": "disk", "path": str(server / "repository"), "encrypt": True}
+    found = Repository({**entry, "passphrase": PASSPHRASE}, server / "data")
+    found.run(["--no-online", "stanza-create"])
+    return found
+
+
+@contextlib.contextmanager
+def repeatedly(action: Callable[[], object]) -> Iterator[None]:
+    """Run an action once, and then in the background until the block ends."""
+    stopped = threading.Event()
+
+    def repeat() -> None:
+        while not stopped.wait(0.4):
+            action()
+
+    action()
+    thread = threading.Thread(target=repeat)
+    thread.start()
+    try:
+        yield
+    finally:
+        stopped.set()
+        thread.join()
+
+
+def recovery_problems(repository: Repository, **given: Any) -> str:
+    """Return what stops disaster_recovery.yml on bare hosts, with the options that the playbook passes."""
+    plan = plans.plan(cluster_name="lab", **given)
+    options = {f"restore_{name}": 0 for name in ("timeline", "system_identifier")}
+    options |= {"restore_type": "latest", "restore_target": "", "restore_label": "", "restore_exclusive": False}
+    options |= {**disaster_recovery.FIXED, "confirm_restore": "lab", "recovery_valkey": False}
+    results = {"db1": {"cluster_plan": plan, "probe": {"recovery": {}}}, "backup1": {"probe": {"recovery": {}}}}
+    run = Run(options, {"all": list(results), "postgresql": ["db1"]}, results)
+    arguments = {"step": "preview", "sources": json.dumps([repository.entry])}
+    results["db1"]["previewed"] = finish(
+        start("_pgbackrest_restore", disaster_recovery.decide(run, "db1")["preview"] | arguments)
+    )
+    # Another repository is usable.
+    results["backup1"]["previewed"] = {"summary": "Found a backup."}
+    return " ".join(disaster_recovery.decide(run, "db1")["problems"])
+
+
+def test_recovery_stops_for_an_idle_original_even_with_the_same_addresses(repository: Repository) -> None:
+    with repeatedly(repository.beat):
+        problems = recovery_problems(repository, cluster_address=ORIGINAL)
+    assert f"its primary at {ORIGINAL} is writing" in problems
+    assert "clone.yml" in problems
+
+
+def test_recovery_stops_for_an_original_that_only_archives(repository: Repository) -> None:
+    segment, numbers = repository.data / "pg_wal/000000010000000000000001", iter(range(2, 255))
+
+    def archive() -> None:
+        copy = shutil.copy(segment, f"{repository.data}/../0000000100000000000000{next(numbers):02X}")
+        shutil.chown(copy, "postgres")
+        repository.run(["--compress-type=lz4", "archive-push", copy])
+        os.unlink(copy)
+
+    with repeatedly(archive):
+        assert "is still running" in recovery_problems(repository)
+
+
+@pytest.mark.parametrize(
+    ("age", "wait"), [(28, 1), (3600, 0), (-3600, 1)], ids=["just lost", "long lost", "clock ahead"]
+)
+def test_lost_cluster_delays_a_recovery_only_for_the_rest_of_the_silence(
+    repository: Repository, monkeypatch: pytest.MonkeyPatch, age: int, wait: int
+) -> None:
+    heartbeat = load("pgbackrest.heartbeat")
+    if age < 0:
+        monkeypatch.setattr(heartbeat, "SILENCE_SECONDS", 1)
+    repository.beat()
+    repository.age(age)
+    assert list(heartbeat.read(repository.run, "lab", 1)) == [ORIGINAL]
+    started = time.monotonic()
+    heartbeat.require_unused(repository.run, "lab", [1], [])
+    assert wait / 2 <= time.monotonic() - started < 10
+
+
+def test_pgbackrest_ignores_heartbeats(repository: Repository) -> None:
+    before = repository.run(["--output=json", "info"])
+    repository.beat()
+    assert repository.run(["--output=json", "info"]) == before
+    assert repository.run(["--log-level-console=warn", "verify"]).count("heartbeat") == 0
+
+
+@pytest.fixture
+def findings(repository: Repository, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., str]:
+    """A function that runs one check on a host that is deployed with the right passphrase."""
+    destinations = load("backup.destinations")
+    (tmp_path / "conf").write_text(f"tls-server-auth=peer=lab\nrepo1-cipher-pass={PASSPHRASE}\n")
+    monkeypatch.setattr(destinations, "PGBACKREST_CONFIG", str(tmp_path / "conf"))
+
+    def run(check: str, address: str = ORIGINAL, **changes: Any) -> str:
+        options = {"checks": [check], "cluster": "lab", "addresses": [address], "offsite": []}
+        return " ".join(map(str, destinations.inspect({**options, "repositories": [repository.entry | changes]})))
+
+    return run
+
+
+@pytest.mark.parametrize("check", ["passphrases", "kit"])
+def test_only_the_right_passphrase_is_accepted(findings: Callable[..., str], check: str) -> None:
+    assert findings(check) == ""
+    for change in ({"passphrase": "another passphrase"}, {"encrypt": False}):
+        found = findings(check, **change)
+        assert "does not open the backups" in found
+        assert PASSPHRASE not in found
+
+
+def test_new_location_may_have_a_new_passphrase_but_is_no_basis_for_a_kit(findings: Callable[..., str]) -> None:
+    assert findings("passphrases", path="/nonexistent", passphrase="another passphrase") == ""
+    assert "no stanza" in findings("kit", path="/nonexistent")
+
+
+def test_outage_blocks_only_a_change_of_passphrase_and_a_kit(
+    repository: Repository, findings: Callable[..., str]
+) -> None:
+    Path(repository.entry["path"]).chmod(0)
+    assert findings("passphrases") == findings("owners") == ""
+    assert "cannot be verified" in findings("passphrases", passphrase="another passphrase")
+    assert "cannot be verified" in findings("kit")
+
+
+def test_repository_of_a_running_cluster_is_neither_shared_nor_deleted(
+    repository: Repository, findings: Callable[..., str]
+) -> None:
+    with repeatedly(repository.beat):
+        assert findings("owners") == findings("deletion") == ""
+        assert "is still running" in findings("owners", "198.18.1.11")
+        assert "is still running" in findings("deletion", "198.18.1.11")
+    Path(repository.entry["path"], "backup/orders").mkdir()
+    assert "also contains backups of orders" in findings("deletion")
+
+
+def test_no_kit_is_written_with_a_wrong_passphrase(repository: Repository, tmp_path: Path) -> None:
+    (tmp_path / "secrets").mkdir()
+    (tmp_path / "secrets/pgbackrest_main").write_text("another passphrase\n")
+    variables = {"ansible_connection": "local", "ansible_become": False, "ansible_python_interpreter": sys.executable}
+    variables |= {"cluster_name": "lab", "cluster_secrets_dir": str(tmp_path / "secrets")}
+    variables |= {"pgbackrest_repositories": [{key: repository.entry[key] for key in ("name", "type", "path")}]}
+    (tmp_path / "hosts.json").write_text(json.dumps({"postgresql": {"hosts": {"db1": variables}}}))
+    words = playbook.command([tmp_path / "hosts.json"], "recovery_kit", (), {"recovery_kit": tmp_path / "kit"})
+    done = playbook.run(
+        words, {**os.environ, **playbook.SETTINGS, "HOLDFAST_KIT_PASSPHRASE": "the passphrase of a test kit"}
+    )
+    assert not (tmp_path / "kit").exists()
+    assert "main: the controller's passphrase does not open the backups" in done.failures
