@@ -88,10 +88,19 @@ def install() -> None:
     )
 
 
+def _fix_listing() -> None:
+    """Make s3rver 3.7.1 list directories that contain only subdirectories, as S3 does."""
+    source = FOLDER / "node_modules/s3rver/lib/stores/filesystem.js"
+    pruning = "// avoid directories occurring beneath a common prefix\n          return false;"
+    if pruning in (text := source.read_text()):
+        source.write_text(text.replace(pruning, ""))
+
+
 @contextlib.contextmanager
 def running(address: str, folder: Path, s3_port: int = S3_PORT, azure_port: int = AZURE_PORT) -> Iterator[Stores]:
     """Run both object stores, initially empty, on `address`. Data and certificates are stored in `folder`."""
     install()
+    _fix_listing()
     ca = _certificates(address, folder)
     binaries = FOLDER / "node_modules/.bin"
     commands: list[list[str | Path]] = [

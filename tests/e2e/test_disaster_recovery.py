@@ -98,7 +98,8 @@ def test_total_loss(lab: Lab, store: object_stores.LockedStore, options: dict[st
     lab.play("recovery_kit", recovery_kit=options["recovery_kit"])
     back_up_valkey(lab, "--upload")
     for listing in ("--repo=1 --recurse repo-ls", "--repo=2 --recurse repo-ls"):
-        assert eventually(functools.partial(backups.pgbackrest, lab, listing), lambda names: "heartbeat-" in names)
+        found = eventually(functools.partial(backups.pgbackrest, lab, listing), lambda names: "heartbeat-" in names)
+        assert "heartbeat-" in found
     ledger, archived = lose(lab, lab.all_hosts)
     backups.trust(lab, store)
     workload.refused(lab, "cannot be read without", PLAYBOOK, confirm_restore=lab.cluster)
