@@ -301,6 +301,7 @@ from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils.files.content import read_text
 from ..module_utils.files.lock import locked
+from ..module_utils.files.rights import rights_of_user
 from ..module_utils.pgbackrest import access, archiver, catalog, heartbeat, locations, reader, recovery, steps
 from ..module_utils.pgbackrest.clone import Clone
 from ..module_utils.pgbackrest.host import (
@@ -434,6 +435,21 @@ def require_unused(params: dict[str, Any], local: LocalHost, found: catalog.Cata
     heartbeat.require_unused(local.pgbackrest, params["stanza"], found.current, own, found)
 
 
+def require_unused_before_archiving(params: dict[str, Any], local: LocalHost) -> None:
+    """Raise Refusal if a running cluster, such as a promoted standby, is about to start archiving to another cluster's repository."""
+    if not (params["repositories"] and os.path.exists(f"{local.settings.data_dir}/postgresql.conf")):
+        return
+    with rights_of_user("postgres"):
+        is_archiving = "archive-push" in read_text(f"{local.settings.data_dir}/postgresql.conf")
+    for number in () if is_archiving else range(1, params["repositories"] + 1):
+        try:
+            heartbeat.require_unused(local.pgbackrest, params["stanza"], [number], params["addresses"] or [])
+        except Refusal as error:
+            # pgBackRest may not be configured yet. An unreadable repository fails when the stanza is created.
+            if error.remedy:
+                raise
+
+
 def choose_backup(module: AnsibleModule, local: LocalHost, members: list[recovery.Member]) -> dict[str, Any]:
     """Return the plan for the request as plain data. Raises Refusal."""
     params = module.params
@@ -463,7 +479,10 @@ def guard(module: AnsibleModule, local: LocalHost) -> dict[str, Any]:
             )
     # In check mode, a new host has neither pgBackRest nor its configuration yet.
     unprepared = module.check_mode and not os.path.exists("/etc/systemd/system/pgbackrest-server.service")
-    if params["absent"] or unprepared or any(host.system_identifier for host in hosts):
+    if any(host.system_identifier for host in hosts):
+        require_unused_before_archiving(params, local)
+        return {}
+    if params["absent"] or unprepared:
         return {}
     found = catalog.read(local.pgbackrest, params["stanza"], range(1, params["repositories"] + 1))
     for number, error in found.errors.items():

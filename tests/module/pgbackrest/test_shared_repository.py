@@ -20,12 +20,12 @@ from typing import Any
 
 import plans
 import pytest
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import reader
+from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import access, reader
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations import disaster_recovery
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations.run import Run
 from harness import playbook
 from postgresql_releases import SUITES, lay_out, unpack
-from run_module import finish, start
+from run_module import ModuleFailedError, finish, start
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="runs pgBackRest as postgres")
 UTILS = "ansible_collections.holdfast.persistence.plugins.module_utils"
@@ -160,6 +160,19 @@ def test_lost_cluster_delays_a_recovery_only_for_the_rest_of_the_silence(
     assert wait / 2 <= time.monotonic() - started < 10
 
 
+def test_promoted_standby_does_not_start_archiving_to_the_repository_of_a_running_site(
+    repository: Repository, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    options = plans.plan(cluster_name="lab")["patroni"]["restore_options"] | {"data_dir": str(repository.data)}
+    hosts = [{"name": "db1", "state": {}, "system_identifier": 1}]
+    with repeatedly(repository.beat):
+        for name, value in access.environment([repository.entry]).items():
+            monkeypatch.setenv(name, value)
+        with pytest.raises(ModuleFailedError, match="is still running"):
+            finish(start("_pgbackrest_restore", {**options, "step": "guard", "hosts": hosts}))
+
+
+@pytest.mark.full
 def test_pgbackrest_ignores_heartbeats(repository: Repository) -> None:
     before = repository.run(["--output=json", "info"])
     repository.beat()
@@ -204,6 +217,7 @@ def test_outage_blocks_only_a_change_of_passphrase_and_a_kit(
     assert "cannot be verified" in findings("kit")
 
 
+@pytest.mark.full
 def test_repository_of_a_running_cluster_is_neither_shared_nor_deleted(
     repository: Repository, findings: Callable[..., str]
 ) -> None:
