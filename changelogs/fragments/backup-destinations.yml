@@ -11,3 +11,4 @@ bugfixes:
   - destroy.yml - ``destroy_repositories`` no longer deletes a repository that another cluster uses.
   - site.yml and other playbooks - never deploy a backup passphrase that cannot open the existing backups.
   - backup role - pruning no longer deletes backups of another cluster.
+  - pgbackrest role - members now list the archive correctly if a repository on the backup host has a path other than the default.
