@@ -75,8 +75,9 @@ class Target:
     def rclone(self, *arguments: str, seconds: float | None = None, given: str | None = None) -> str:
         """Run rclone with `given` as standard input and return its output. Raises Refusal, which names the target."""
         options = ["--retries=3", "--low-level-retries=3", "--contimeout=10s", "--timeout=60s"]
-        if self._declared.get("rate"):
-            options.append(f"--bwlimit={self._declared['rate']}B")
+        if rate := str(self._declared.get("rate") or ""):
+            # rclone reads a bare number as KiB, and accepts no B after another unit.
+            options.append(f"--bwlimit={rate}{'B' * rate[-1].isdigit()}")
         return run_program(
             ["rclone", *arguments, *options],
             user=self._context.user,

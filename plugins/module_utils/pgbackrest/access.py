@@ -35,6 +35,7 @@ def environment(entries: Iterable[Entry], **options: object) -> dict[str, str]:
         if entry.get("encrypt", True):
             own |= {"cipher-type": "aes-256-cbc", "cipher-pass": entry["passphrase"]}
         options |= {f"repo{entry['number']}-{name}": value for name, value in (own | entry.get("options", {})).items()}
+    options |= {name: "y" if value else "n" for name, value in options.items() if isinstance(value, bool)}
     return {f"PGBACKREST_{name.upper().replace('-', '_')}": str(value) for name, value in options.items()}
 
 

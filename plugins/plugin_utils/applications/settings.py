@@ -14,6 +14,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 from urllib.parse import quote, urlencode
 
+from ...module_utils.refusal import Refusal
 from .access import Application, Postgresql, Stream, Valkey, pools
 from .akka import hocon
 from .stores import DAEMON_CONNECTIONS
@@ -226,6 +227,11 @@ def _dotnet(application: Application) -> dict[str, str]:
                 strings[f"{database}_daemon"] = npgsql(application, postgresql, daemon, DAEMON_CONNECTIONS)
     if application.valkey:
         valkey = application.valkey
+        if "," in valkey.password:
+            raise Refusal(
+                f"The Valkey password of {valkey.user} contains a comma, which a StackExchange.Redis connection string cannot represent",
+                "Choose a password without a comma.",
+            )
         login = f"user={valkey.user},password={valkey.password}"
         strings["valkey"] = (
             f"{_nodes(valkey)},ssl=true,{login},abortConnect=false,connectTimeout={VALKEY_SECONDS * 1000}"
@@ -277,8 +283,8 @@ def _java(application: Application) -> dict[str, str]:
         if valkey.certificate:
             words[f"{bundle}.keystore.certificate"] = f"file:{application.file(CERTIFICATE)}"
             words[f"{bundle}.keystore.private-key"] = f"file:{application.file(KEY)}"
-    # Backslash is the escape character in properties files.
-    lines = [f"{key}={value}".replace("\\", "\\\\") for key, value in words.items()]
+    # Properties files are read as ISO 8859-1, and have the same escape sequences as JSON.
+    lines = [f"{key}={json.dumps(value)[1:-1]}" for key, value in words.items()]
     return {"application.properties": "\n".join([f"# {NOTE}", *lines, ""])}
 
 

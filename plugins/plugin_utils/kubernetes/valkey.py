@@ -8,6 +8,7 @@ import json
 from typing import Any
 
 from ...module_utils.refusal import Refusal
+from ...module_utils.valkey.host.config import render_setting
 from ..model.valkey import SLOT_IMPORT_RULES
 from .model import Manifest, Tier, Valkey, manifest, mebibytes, secret
 
@@ -86,7 +87,6 @@ def config(tier: Tier, valkey: Valkey) -> str:
         "tls-protocols": '"TLSv1.2 TLSv1.3"',
         "aclfile": f"{CONFIG}/users.acl",
         "primaryuser": "replication",
-        "primaryauth": valkey.replication_password,
         "dir": DATA,
         "maxmemory": f"{memory}mb",
         "maxmemory-policy": valkey.policy,
@@ -101,9 +101,10 @@ def config(tier: Tier, valkey: Valkey) -> str:
         "cluster-require-full-coverage": "yes" if valkey.full_coverage else "no",
         "cluster-allow-replica-migration": "no",
         **({"shutdown-on-sigterm": "failover"} if newer else {}),
-        **{name: str(value) for name, value in valkey.settings.items()},
     }
-    return "".join(f"{name} {value}\n" for name, value in lines.items())
+    given = {"primaryauth": valkey.replication_password, **valkey.settings}
+    fixed = [f"{name} {value}" for name, value in lines.items() if name not in given]
+    return "\n".join([*fixed, *(render_setting(*pair) for pair in given.items()), ""])
 
 
 def users(valkey: Valkey) -> str:
@@ -116,7 +117,7 @@ def users(valkey: Valkey) -> str:
         # A dedicated user keeps passwords out of the probe definitions.
         "user probe on nopass resetchannels -@all +ping",
     ]
-    rules = ((user, user.get("rules") or valkey.default_rules) for user in valkey.users)
+    rules = ((user, " ".join((user.get("rules") or valkey.default_rules).split())) for user in valkey.users)
     return (
         "\n".join([*lines, *(f"user {user['name']} on {_hash(user['password'])} {rule}" for user, rule in rules)])
         + "\n"

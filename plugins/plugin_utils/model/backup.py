@@ -6,6 +6,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from ...module_utils.pgbackrest import access
+from ..tls.common_name import shorten_common_name
 from . import extensions, secrets
 from .cluster import POSTGRESQL_SOCKET_DIR, Cluster, Host, Plan, Values, only, unique
 from .valkey import sentinel_port
@@ -73,6 +74,8 @@ def pgbackrest_plan(cluster: Cluster, host: Host) -> Plan:
     down = [entry["name"] for entry in listed if entry["host"] in host["cluster_hosts_down"]]
     # pgBackRest creates and checks the stanza in all of a host's repositories together. Only members use remote repository hosts.
     available = host.archiving and not (down and host.runs("postgresql"))
+    # The TLS server does not start without an authorized client.
+    peers = sorted({*cluster.group("postgresql"), *cluster.group("backup")} - {host.name}) or [host.name]
     return {
         "repositories": [_without_secrets(entry) for entry in listed],
         "own_repositories": own,
@@ -80,8 +83,7 @@ def pgbackrest_plan(cluster: Cluster, host: Host) -> Plan:
         "sources": sources,
         "addresses": cluster.data_addresses(host),
         "without_down": _without_down(host, sources),
-        # The TLS server does not start without an authorized client.
-        "peers": sorted({*cluster.group("postgresql"), *cluster.group("backup")} - {host.name}) or [host.name],
+        "client_names": unique(shorten_common_name(f"pgbackrest-{name}") for name in peers),
         "standby_option": standby[host["pgbackrest_backup_standby"]] if len(sources) > 1 else "n",
         "packages": [name for one in sets for name in platform["packages"][one]]
         + only(not host.runs("postgresql"), *extensions.packages(host, cluster)),

@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 import ipaddress
-import shlex
+import re
 from collections.abc import Iterable, Iterator
 
 from ...module_utils.apt import versions
@@ -212,7 +212,9 @@ def hba_networks(lines: Iterable[str]) -> list[str]:
     A line is TYPE DATABASE USER ADDRESS [MASK] METHOD [OPTIONS] (PostgreSQL manual, "The pg_hba.conf File").
     """
     networks = []
-    for words in (shlex.split(str(line), comments=True) for line in lines):
+    for line in lines:
+        # Only double quotes group words.
+        words = [word for word in re.findall(r'#.*|(?:"[^"]*"|[^\s"#])+', str(line)) if not word.startswith("#")]
         if len(words) < 5 or words[0] == "local":
             continue
         has_mask = _is_address(words[3]) and _is_address(words[4])

@@ -221,6 +221,8 @@ def _replication(cluster: Cluster, host: Host, section: Plan) -> Plan:
 
 def _application_rules(host: Host, rules: str) -> str:
     """Prevent an unrestricted user from publishing to the Sentinel channel. ACLs cannot deny a channel, so allow all the others."""
+    # The ACL file has one line for each user, but the inventory may use a YAML block.
+    rules = " ".join(rules.split())
     unrestricted = "&* +@all" in rules and not re.search(r"pub|reset|nocommands|-@all|-@fast|\(", rules)
     return (
         f"{rules} -publish (+publish &[^_]* &_[^_]* &__[^s]*)" if unrestricted and host.replicates_valkey() else rules

@@ -17,6 +17,7 @@ from yaml import safe_load
 
 from ...module_utils.postgresql import scram
 from ...module_utils.refusal import Refusal
+from ...module_utils.valkey.host.config import parse_config
 
 Pairs = Iterator[tuple[str, Any]]
 
@@ -32,7 +33,7 @@ VALKEY_USERS = "/etc/valkey/users.acl"
 VALKEY = re.compile(r"/etc/valkey/valkey-\d+\.conf")
 
 # Names come from the host and become file names on the controller, so they must be validated.
-_NAME = re.compile(r"\w[\w.@-]*")
+_NAME = re.compile(r"\w[^/\x00-\x1f\x7f]*")
 _WORDS = re.compile(r'"((?:[^"]|"")*)"')
 _PASSPHRASE = re.compile(r"^# (\S+)$(?:\n(?!#).*)*?\nrepo\d+-cipher-pass=(.+)$", re.MULTILINE)
 
@@ -105,10 +106,8 @@ def _backup(text: str) -> Pairs:
 
 
 def _valkey(text: str) -> Pairs:
-    for line in text.splitlines():
-        name, _separator, value = line.strip().partition(" ")
-        if name in ("primaryauth", "masterauth"):
-            yield "valkey_replication", value.strip('"')
+    settings = parse_config(text)
+    yield "valkey_replication", settings.get("primaryauth") or settings.get("masterauth")
 
 
 def _valkey_users(text: str, users: frozenset[str]) -> Pairs:

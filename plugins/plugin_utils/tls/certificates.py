@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, cast
 
 from ...module_utils.refusal import Refusal
+from .common_name import COMMON_NAME_LIMIT, shorten_common_name
 
 try:
     from cryptography import x509
@@ -32,8 +33,6 @@ if TYPE_CHECKING:
 
 # Certificates are backdated to tolerate clock skew.
 BACKDATE = datetime.timedelta(hours=1)
-# RFC 5280, ub-common-name.
-COMMON_NAME_LIMIT = 64
 
 
 @dataclass(frozen=True)
@@ -350,10 +349,7 @@ def _builder(subject, issuer, public_key, start, end) -> x509.CertificateBuilder
 def _subject(desired: DesiredState) -> x509.Name:
     attributes = [x509.NameAttribute(NameOID.ORGANIZATION_NAME, desired.organization[:COMMON_NAME_LIMIT])]
     if desired.common_name:
-        name = (
-            desired.common_name if len(desired.common_name) <= COMMON_NAME_LIMIT else desired.common_name.split(".")[0]
-        )
-        attributes.append(x509.NameAttribute(NameOID.COMMON_NAME, name[:COMMON_NAME_LIMIT]))
+        attributes.append(x509.NameAttribute(NameOID.COMMON_NAME, shorten_common_name(desired.common_name)))
     return x509.Name(attributes)
 
 

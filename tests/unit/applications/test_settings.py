@@ -10,6 +10,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications.access import (
     Actors,
     Application,
@@ -82,3 +83,13 @@ def test_nodes_of_an_actor_system_find_each_other_and_a_minority_stops() -> None
     assert "required-contact-point-nr = 2" in text
     assert "active-strategy = keep-majority" in text
     assert "akka.conf" not in files(replace(ORDERS, actors=None))
+
+
+def test_properties_file_escapes_non_ascii_characters() -> None:
+    application = replace(ORDERS, language="java", postgresql=replace(POSTGRESQL, password="Käse\\brot"))
+    assert "spring.datasource.password=K\\u00e4se\\\\brot\n" in files(application)["application.properties"]
+
+
+def test_password_that_stackexchange_redis_would_split_is_rejected() -> None:
+    with pytest.raises(Refusal, match="contains a comma"):
+        files(replace(ORDERS, valkey=replace(VALKEY, password="one,two")))

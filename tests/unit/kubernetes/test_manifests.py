@@ -12,6 +12,7 @@ import kubernetes_validate
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.kubernetes import parameters, render
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.kubernetes.valkey import config
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -199,3 +200,7 @@ def test_parameters_are_text_and_none_is_cnpgs(declared: dict[str, Any]) -> None
     assert all(isinstance(value, str) for value in found.values())
     assert not parameters.MANAGED & found.keys()
     assert set(left) | found.keys() >= {name.lower() for name in declared} - {"shared_preload_libraries"}
+
+
+def test_valkey_replication_password_is_quoted() -> None:
+    assert 'primaryauth "correct horse"\n' in config(tier(), valkey(replication_password="correct horse"))

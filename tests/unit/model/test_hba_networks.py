@@ -31,6 +31,7 @@ from hypothesis import strategies as st
         (["host all all 127.0.0.1/32 trust", "host all all ::1/128 trust"], []),
         (["host a b 192.0.2.1/32 md5", "host c d 192.0.2.1/32 md5"], ["192.0.2.1/32"]),
         (["host all"], []),
+        (["host all o'neil 192.0.2.0/24 md5"], ["192.0.2.0/24"]),
     ],
 )
 def test_networks_of_lines(lines: list[str], networks: list[str]) -> None:

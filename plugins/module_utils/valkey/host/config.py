@@ -17,6 +17,11 @@ from ...refusal import Refusal
 
 # Directives whose values accumulate when repeated (valkey.conf, 8.0 to 9.1).
 REPEATABLE = frozenset({"client-output-buffer-limit", "save"})
+# Directives that take several arguments (MULTI_ARG_CONFIG in config.c). For all others, a space is part of the value.
+_SEVERAL_ARGUMENTS = REPEATABLE | {
+    "bind", "latency-tracking-info-percentiles", "oom-score-adj-values", "rdma-bind", "replicaof", "shutdown-on-sigint",
+    "shutdown-on-sigterm", "slaveof", "loadmodule", "rename-command",
+}  # fmt: skip
 
 # CONFIG SET rejects these as immutable or protected. Determined on 8.0.1, 8.1.1 and 9.1.2 by setting every parameter to its
 # current value. refused_for_ever() detects any others at runtime.
@@ -147,7 +152,8 @@ def render_setting(name: str, value: object) -> str:
         # save directives accumulate, so clear the earlier ones first.
         return f'save ""\nsave {text}' if text else 'save ""'
     words = _words(text)
-    if words and " ".join(words) == text:
+    is_list = name.lower() in _SEVERAL_ARGUMENTS or isinstance(value, (list, tuple))
+    if " ".join(words) == text and (len(words) == 1 or (words and is_list)):
         return f"{name} {text}"
     escaped = text.replace("\\", "\\\\").replace('"', '\\"')
     return f'{name} "{escaped}"'
@@ -254,6 +260,9 @@ def same(name: str, requested: str, live: str) -> bool:
     if name == "cluster-config-file":
         # The unit passes the target of the link that valkey-yield creates.
         return live in (requested, f"cluster/{requested}")
+    if name in ("primaryauth", "masterauth", "availability-zone"):
+        # Free text, in which case and spaces matter.
+        return requested == live
     if name == "notify-keyspace-events":
         return _events(requested) == _events(live)
     left, right = requested.split(), live.split()

@@ -228,3 +228,8 @@ def test_acl_is_shown_without_hashes_and_compared_by_user():
 def test_moving_nodes_conf_to_its_directory_needs_no_restart(path, restart):
     old = {"cluster-config-file": "nodes.conf"}
     assert config.make_plan(old, {"cluster-config-file": path}, old) == config.Plan({}, restart)
+
+
+@pytest.mark.parametrize("live", ["Correct horse", "correct  horse"])
+def test_replication_password_is_compared_exactly(live):
+    assert not config.same("primaryauth", "correct horse", live)
