@@ -123,7 +123,7 @@ class ActionModule(ActionBase):
         """Return the value of an option, or its default if no host sets it."""
         found = by_host(name, hosts)
         value = values.one(name, found) if found else None
-        return option.get("default") if value is None else values.cast(name, value, option)
+        return option.get("default") if value is None else values.parse(name, value, option)
 
 
 def hosts_down(hosts):

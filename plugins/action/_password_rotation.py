@@ -35,7 +35,7 @@ class ActionModule(ActionBase):
             if options["step"] == "begin":
                 given = Secrets(self._loader, task_vars).reveal(engine.get("given_passwords", {}))
                 new = (directory / f"{name}.next" for name in names)
-                validate({**given, **{str(path): read(path).rstrip() for path in new if path.name in files}})
+                validate({**given, **{str(path): read(path).strip() for path in new if path.name in files}})
             changes, notice = password_rotation.plan(
                 options["step"], names, engine.get("secrets_to_rotate", names), files
             )

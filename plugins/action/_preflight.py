@@ -22,6 +22,8 @@ from ..modules._preflight import DOCUMENTATION
 from ..plugin_utils.applications.declare import declare
 from ..plugin_utils.applications.model import GROUP
 from ..plugin_utils.arguments import documented
+from ..plugin_utils.grammar.matching import find_violations
+from ..plugin_utils.grammar.table import select_for_secret
 from ..plugin_utils.model import definitions, variables
 from ..plugin_utils.model.cluster import VariableError
 from ..plugin_utils.preflight import validation
@@ -139,6 +141,7 @@ def _read_host(name, groups, hostvars, *, loader):
         authorities=read_authorities(os.path.join(folder, "ca.crt")) if folder else frozenset(),
         client_authorities=read_authorities(os.path.join(folder, "clients-ca.crt")) if folder else frozenset(),
         secrets=read_names(values.get("cluster_secrets_dir") or ""),
+        invalid_secrets=tuple(check_secrets(values.get("cluster_secrets_dir") or "")),
         exposed=read_exposed(values.get("cluster_secrets_dir") or ""),
         tracked=read_tracked(values.get("cluster_secrets_dir") or ""),
         unwritable=read_unwritable(values.get("monitoring_export_dir")),
@@ -166,6 +169,18 @@ def read_names(folder):
     if not folder or not os.path.isdir(folder):
         return frozenset()
     return frozenset(entry.name for entry in os.scandir(folder) if entry.is_file())
+
+
+def check_secrets(folder):
+    """Yield (secret name, violation) for the files in a directory. As in read_or_create, surrounding whitespace is ignored."""
+    for file in sorted(read_names(os.path.expanduser(folder))):
+        name, path = file.removesuffix(".next"), os.path.join(os.path.expanduser(folder), file)
+        # The task that uses an unreadable secret reports the permissions.
+        if os.access(path, os.R_OK):
+            with open(path, encoding="utf-8", errors="surrogateescape") as stream:
+                yield from (
+                    (name, one) for one in find_violations(path, stream.read().strip(), select_for_secret(name))
+                )
 
 
 @functools.cache

@@ -21,7 +21,7 @@ FORM = re.compile(rf"SCRAM-SHA-256\$(?P<iterations>\d+):(?P<salt>{_TEXT})\$(?P<s
 def verifier(password: str, salt: bytes, iterations: int = ITERATIONS) -> str:
     """Return the pg_authid.rolpassword value for a password.
 
-    SASLprep is not applied, which makes no difference for ASCII passwords.
+    SASLprep is not applied, because preflight accepts only passwords that it would leave unchanged.
     """
     salted = hashlib.pbkdf2_hmac("sha256", password.encode(), salt, iterations)
     stored = hashlib.sha256(_hmac(salted, b"Client Key")).digest()

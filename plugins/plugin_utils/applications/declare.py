@@ -7,7 +7,6 @@ derived entries disagree, or if an explicit entry would break the application.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
@@ -17,8 +16,6 @@ from ...module_utils.postgresql import admission
 from . import stores
 from .model import APPLICATIONS, LISTS, RETIRED, SOURCES, Clash, DesiredState, Entry, entries
 
-# The name is used for a PostgreSQL role, a Valkey user, a certificate common name and a directory.
-_NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.-]{0,40}\Z")
 # These keys cannot be overridden, or the application would connect to the wrong database or lose its session.
 _FIXED = {"pgbouncer_databases": ("database", "pool_mode", "target"), "patroni_logical_slots": ("database", "plugin")}
 # Drivers for these languages need the private key in a different format (docs/drivers.md).
@@ -110,16 +107,13 @@ def _of_application(application: Entry) -> Iterator[DesiredState]:
 
 
 def _names(given: Mapping[str, Any]) -> Iterator[Clash]:
-    """Yield conflicts for reserved, invalid and duplicate names."""
+    """Yield conflicts for reserved and duplicate names."""
     for variable in SOURCES:
         seen = set()
         for entry in entries(given.get(variable)):
             name = str(entry.get("name"))
             if name in own_users.ALL:
                 yield Clash(f"{name} in {variable} is reserved for an internal user", "Choose another name.")
-            elif not _NAME.match(name):
-                allowed = "up to 41 letters, digits, underscores, dots and dashes, not starting with a dot or dash"
-                yield Clash(f"{variable} contains the invalid name {name!r}", f"Use {allowed}.")
             elif name in seen:
                 yield Clash(f"{name} appears twice in {variable}", "Give each entry a unique name.")
             seen.add(name)

@@ -9,12 +9,25 @@ from typing import Any
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from yaml import YAMLError, safe_load
 
-from ...module_utils.refusal import Refusal
+from ...module_utils.refusal import Refusal, Refusals
+from ..grammar.matching import find_violations
+from ..grammar.table import OPTIONS
 from ..model import secrets
 
 # The keys that ArgumentSpecValidator supports. All other keys are documentation.
 _VALIDATOR_KEYS = ("type", "elements", "choices", "required")
 Option = Mapping[str, Any]
+
+
+def parse(name: str, value: Any, option: Option) -> Any:
+    """Convert a playbook variable like cast(), and validate its text. Raises Refusal. Errors never include a secret."""
+    converted = cast(name, value, option)
+    # In the converted value, references have replaced the secrets.
+    given = {key: value[key] for key in converted} if _secret_keys(option) else converted
+    is_set = name in OPTIONS and given != option.get("default")
+    if is_set and (violations := [str(one) for one in find_violations(name, given, OPTIONS[name])]):
+        raise Refusals(violations)
+    return converted
 
 
 def cast(name: str, value: Any, option: Option) -> Any:

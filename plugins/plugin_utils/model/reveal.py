@@ -125,7 +125,7 @@ class Secrets:
 
     def _existing(self, reference: Mapping[str, Any]) -> list[str]:
         paths = (self._directory / name for name in reference["names"])
-        return [path.read_text(encoding="utf-8").rstrip() for path in paths if path.is_file()]
+        return [path.read_text(encoding="utf-8").strip() for path in paths if path.is_file()]
 
     def _if_exists(self, reference: Mapping[str, Any]) -> Any:
         return self.reveal(reference["then" if self._existing(reference) else "otherwise"])

@@ -11,6 +11,9 @@ from collections.abc import Collection, Mapping, Sequence
 from typing import Literal, NamedTuple
 
 from ...module_utils.refusal import Refusal
+from ..grammar.definitions import USER_PASSWORD
+from ..grammar.matching import find_violations
+from ..grammar.table import VARIABLES
 from ..preflight.variables import secret_fault
 
 
@@ -53,11 +56,10 @@ def plan(
 
 
 def weak_passwords(passwords: Mapping[str, object]) -> list[str]:
-    """Describe each password that the preflight would reject, or that clients encode in different ways, without showing it."""
-    faults = {
-        name: secret_fault(password, [name])
-        if all(" " <= character <= "~" for character in str(password))
-        else "non-printable or non-ASCII characters"
-        for name, password in passwords.items()
-    }
+    """Describe each password that the preflight would reject, without showing it. Keys are variable names, paths or descriptions."""
+    faults = {}
+    for name, password in passwords.items():
+        grammar = VARIABLES.get(name, USER_PASSWORD)
+        invalid = (f"{one.found}, expected {one.expected}" for one in find_violations(name, password, grammar))
+        faults[name] = secret_fault(password, [name]) or next(invalid, "")
     return [f"{name}: found {fault}" for name, fault in faults.items() if fault]

@@ -10,6 +10,7 @@ from urllib.parse import urlsplit
 
 from ...module_utils.backup import jobs, manifest, retention
 from ...module_utils.refusal import Refusal
+from ..grammar.definitions import ENDPOINT
 from .model import Host, Inventory, Problem, archives, as_int, rule
 
 # Key, value found, values allowed and remedy.
@@ -23,7 +24,7 @@ _NEEDS = {
 
 @rule("pgbackrest_repository", reads=("pgbackrest_repositories",))
 def repositories(inventory: Inventory) -> Iterator[Problem]:
-    """Reject repositories with duplicate names, missing keys, invalid paths or a retention below 1."""
+    """Reject repositories with duplicate names, missing keys or a retention below 1."""
     for host in inventory.members("postgresql", "backup"):
         yield from _validate(
             host, "pgbackrest_repositories", lambda entry: entry_faults(entry, inventory), rule="pgbackrest_repository"
@@ -69,14 +70,15 @@ def _missing(entry: Mapping[str, Any], keys: Sequence[str], condition: str) -> I
 def entry_faults(entry: Mapping[str, Any], inventory: Inventory) -> Iterator[_Fault]:
     """Yield (key, found, allowed, remedy) for each error in a repository entry. Secret values are never included."""
     kind = entry.get("type")
-    path = entry.get("path")
-    if path is not None and not str(path).startswith("/"):
-        yield "path", repr(path), "an absolute path", f"Use /{path}, or omit the path."
     for key in ("retention_full", "retention_diff"):
         number = as_int(entry.get(key, 1))
         if number is None or number < 1:
             yield key, repr(entry[key]), "a positive integer", "Retain at least one backup."
     yield from _missing(entry, _NEEDS.get(str(kind), ()), f"for {kind} repositories")
+    # The bucket becomes part of a host name, which a wildcard certificate does not cover if it has dots (RFC 2818).
+    is_verified = entry.get("uri_style", "host") == "host" and "verify-tls" not in str(entry.get("options"))
+    if kind == "s3" and is_verified and "." in str(entry.get("bucket")):
+        yield "bucket", repr(entry["bucket"]), "a name without dots, which pgBackRest rejects", "Use another bucket."
     secret = ("key", "key_secret") if kind == "s3" else ("key",)
     if kind in _NEEDS and entry.get("key_type", "shared") in ("shared", "sas"):
         for key in secret:
@@ -157,7 +159,12 @@ def plain_http(inventory: Inventory) -> Iterator[Problem]:
     for host, variable in readers + [(host, "backup_offsite") for host in _schedulers(inventory)]:
         for subject, entry in _entries(host, variable):
             endpoint = str(entry.get("endpoint") or "")
-            if endpoint.lower().startswith("http://") and not _is_loopback(urlsplit(endpoint).hostname or ""):
+            is_valid = ENDPOINT.test(endpoint)
+            if (
+                is_valid
+                and endpoint.lower().startswith("http://")
+                and not _is_loopback(urlsplit(endpoint).hostname or "")
+            ):
                 yield Problem(
                     rule="backup_plain_http",
                     hosts=(host.name,),

@@ -3,14 +3,11 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Collection, Iterator, Mapping
 
 from ...module_utils import own_users
 from .model import Inventory, Problem, rule
 
-# At most 64 characters (RFC 5280, ub-common-name). The names are also used as file names.
-_NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.-]{0,63}")
 # Services that identify hosts by certificate name.
 SERVICE_PREFIXES = ("backup-", "monitoring-", "pgbackrest-")
 # etcd uses the certificate name as the user name, and PostgreSQL compares the two.
@@ -18,12 +15,10 @@ _USERS = own_users.POSTGRESQL | {"root", "patroni", "patroni-rotating"}
 
 
 def fault_of_client(name: str, hosts: Collection[str]) -> str:
-    """Return the reason why a name is invalid for a client certificate, or an empty string.
+    """Return the reason why a name is not available for a client certificate, or an empty string.
 
     hosts lists the inventory host names.
     """
-    if not _NAME.fullmatch(name):
-        return "longer than 64 characters or contains invalid characters"
     if name in _USERS:
         return "reserved for a system user"
     if name in hosts:
@@ -51,9 +46,8 @@ def client_names(inventory: Inventory) -> Iterator[Problem]:
                 hosts=tuple(places),
                 subject="tls_clients",
                 found=f"the name {name!r} is {fault}",
-                allowed="a name that contains only letters, digits, hyphens, underscores and dots, "
-                "does not match a hostname or system user, "
-                "and does not start with " + ", ".join(SERVICE_PREFIXES),
+                allowed="a name that does not match a hostname or system user, and does not start with "
+                + ", ".join(SERVICE_PREFIXES),
                 remedy="Choose a different name for the application.",
             )
 

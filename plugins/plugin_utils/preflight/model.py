@@ -9,6 +9,7 @@ from typing import Any
 
 from ...module_utils.apt.availability import Unavailable
 from ...module_utils.apt.versions import postgresql_major
+from ..grammar.matching import Violation
 
 KNOWN_GROUPS = ("etcd", "postgresql", "balancer", "valkey", "backup", "monitoring")
 
@@ -216,7 +217,7 @@ class Host:
     given: the names of the variables set by the operator.
     failed: the error for each variable that cannot be evaluated.
     authorities, client_authorities: the certificate digests from ca.crt and clients-ca.crt on the controller.
-    secrets: the file names in the secrets directory.
+    secrets: the file names in the secrets directory. invalid_secrets: the secrets in it that violate their grammar, with their names.
     exposed, tracked: the paths in that directory that are accessible to other users or tracked by Git, respectively.
     unavailable: the required packages that cannot be installed.
     unwritable: the controller path that prevents writing to monitoring_export_dir, if any.
@@ -231,6 +232,7 @@ class Host:
     authorities: frozenset[str] = frozenset()
     client_authorities: frozenset[str] = frozenset()
     secrets: frozenset[str] = frozenset()
+    invalid_secrets: tuple[tuple[str, Violation], ...] = ()
     exposed: tuple[str, ...] = ()
     tracked: tuple[str, ...] = ()
     unavailable: tuple[Unavailable, ...] = ()

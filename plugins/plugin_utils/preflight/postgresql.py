@@ -9,6 +9,8 @@ from typing import Any
 
 from ...module_utils import own_users
 from ..applications.pool_names import READ_ONLY_SUFFIX, SESSION_SUFFIX
+from ..grammar.definitions import NETWORK
+from ..grammar.matching import find_violations
 from .model import Host, Inventory, Problem, as_int, count, rule
 
 _POOL_READS = (
@@ -23,9 +25,7 @@ _POOL_READS = (
     "pgbouncer_session_max_connections",
     "pgbouncer_session_pool_size",
 )
-# The unquoted names that PgBouncer's parser accepts in [databases] (lib/usual/cfparser.c).
-_PLAIN_NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.-]*\Z")
-# PostgreSQL's NAMEDATALEN minus the terminating null byte.
+# PgBouncer's MAX_DBNAME minus the terminating null byte.
 _LONGEST_NAME = 63
 _RESERVED_DATABASES = {"pgbouncer": "the PgBouncer admin console", "postgres": "the maintenance database"}
 # Connections reserved for Patroni, password lookups, checks and backups, in addition to superuser_reserved_connections.
@@ -55,19 +55,28 @@ _HBA_TYPES = frozenset(("local", "host", "hostssl", "hostnossl", "hostgssenc", "
 
 @rule("database_name", reads=("patroni_databases",))
 def database_names(inventory: Inventory) -> Iterator[Problem]:
-    """Reject database names that are invalid in the PgBouncer configuration, too long for PostgreSQL, or reserved."""
+    """Reject database names that are reserved, or that leave no space for the suffix of a PgBouncer alias."""
     for host in inventory.members("postgresql", "balancer"):
+        aliases = _aliases(host, _database_names(host)) if inventory.members("balancer") else {}
         for path, name, alias in _names(host):
-            fault = _name_fault(name, alias)
-            if fault:
-                yield Problem(
-                    rule="database_name",
-                    hosts=(host.name,),
-                    subject=path,
-                    found=f"the name {name!r}, {fault}",
-                    allowed="up to 63 letters, digits, underscores, dots and hyphens, not starting with a dot or hyphen",
-                    remedy="Choose a different name.",
+            long = [one for one, target in aliases.items() if target == name and len(name) <= _LONGEST_NAME < len(one)]
+            if name in _RESERVED_DATABASES and (alias or name == "pgbouncer"):
+                found, remedy = f"which is {_RESERVED_DATABASES[name]}", "Choose a different name."
+            elif long:
+                found = f"whose alias {long[0]} is too long"
+                remedy = (
+                    "Shorten the name, or omit it from pgbouncer_read_only_databases and pgbouncer_session_databases."
                 )
+            else:
+                continue
+            yield Problem(
+                rule="database_name",
+                hosts=(host.name,),
+                subject=path,
+                found=f"the name {name!r}, {found}",
+                allowed=f"a name that is not reserved, with aliases of up to {_LONGEST_NAME} characters",
+                remedy=remedy,
+            )
 
 
 @rule("database_shadowed", reads=("patroni_databases", "pgbouncer_databases", "pgbouncer_read_only_databases"))
@@ -116,16 +125,6 @@ def _names(host: Host) -> Iterator[tuple[str, str, bool]]:
                 yield f"{variable}[{index}].name", str(item["name"]), alias
 
 
-def _name_fault(name: str, alias: bool) -> str:
-    if len(name.encode()) > _LONGEST_NAME:
-        return f"which is {len(name.encode())} bytes long"
-    if not _PLAIN_NAME.match(name):
-        return "which is not valid in the PgBouncer configuration"
-    if name in _RESERVED_DATABASES and (alias or name == "pgbouncer"):
-        return f"which is {_RESERVED_DATABASES[name]}"
-    return ""
-
-
 @rule("hba_line", reads=("patroni_hba",))
 def hba_lines(inventory: Inventory) -> Iterator[Problem]:
     """Reject patroni_hba lines that are invalid or would block the cluster's internal connections."""
@@ -167,6 +166,10 @@ def _hba_method(words: list[str]) -> tuple[str, str]:
         return "", f"{count(len(words), 'field')}, but at least {place + 1} are required"
     if words[place] not in _HBA_METHODS:
         return "", f"unknown authentication method {words[place]} (valid methods: {', '.join(sorted(_HBA_METHODS))})"
+    # A host name and the keywords need no mask.
+    is_numeric = place == 4 and re.fullmatch(r"[0-9.]+|.*[:/].*", words[3])
+    if is_numeric and any(find_violations("address", words[3], NETWORK)):
+        return "", f"the address {words[3]} is not in CIDR notation"
     return words[place], ""
 
 

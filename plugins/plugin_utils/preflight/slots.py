@@ -32,9 +32,7 @@ def _problems(host: Host, member_slots: list[str]) -> Iterator[tuple[str, str, s
     present = [one for one in slots if one.get("state") != "absent"]
     for slot in slots:
         name = str(slot.get("name"))
-        if not re.fullmatch(r"[a-z0-9_]{1,63}", name):
-            yield f"the name {name}", "up to 63 lowercase letters, digits and underscores", "Rename the slot."
-        elif name in taken:
+        if name in taken:
             yield f"the name {name} is already used by a member or another slot", "unique names", "Rename the slot."
         taken.add(name)
         if slot in present and slot.get("database") not in databases:

@@ -23,6 +23,7 @@ from . import (
     placement,
     postgresql,
     slots,
+    text,
     timings,
     users,
     variables,
@@ -33,6 +34,7 @@ from .model import HOST_READS, Inventory, Problem, Rule, host_list
 _ROOMS = (
     groups,
     variables,
+    text,
     controller,
     certificates,
     timings,
@@ -88,12 +90,24 @@ def evaluate(inventory: Inventory, skip: Iterable[str] = (), more: Iterable[Prob
     skipped = frozenset(skip)
     found = [*more, *_unknown_skips(skipped), *(problem for rule in RULES for problem in rule(inventory))]
     merged = merge(found)
-    kept = [problem for problem in merged if problem.rule not in skipped]
+    kept = _drop_repetitions([problem for problem in merged if problem.rule not in skipped])
     return Verdict(
         problems=tuple(problem for problem in kept if not problem.warning),
         warnings=tuple(problem for problem in kept if problem.warning),
         accepted=tuple(problem for problem in merged if problem.rule in skipped),
     )
+
+
+def _drop_repetitions(problems: list[Problem]) -> list[Problem]:
+    """Keep one problem for a value that violates both its grammar and another rule: the more precise one, or else the other rule's."""
+    names = text.check_text.names
+    others = {one.subject for one in problems if one.rule not in names and not one.warning}
+    invalid = [one for one in problems if one.rule in names and one.subject not in others]
+
+    def is_refined(problem: Problem) -> bool:
+        return any(one.subject.startswith((f"{problem.subject}[", f"{problem.subject}.")) for one in invalid)
+
+    return [one for one in problems if (one in invalid if one.rule in names else not is_refined(one))]
 
 
 def evaluate_without(inventory: Inventory, leaving: str, tiers: Iterable[str], skip: Iterable[str] = ()) -> Verdict:

@@ -91,7 +91,6 @@ def test_daemons_get_sessions_that_nobody_shares() -> None:
          "owner orders for the application orders but bills"),
         ({"cluster_applications": [ORDERS, ORDERS]}, "orders appears twice"),
         ({"cluster_applications": [{"name": "postgres", "valkey": True}]}, "reserved for an internal user"),
-        ({"cluster_applications": [{"name": "../up", "valkey": True}]}, "invalid name '../up'"),
         ({"cluster_applications": [{"name": "idle"}]}, "application idle does not define 'databases' or 'valkey'"),
         ({"patroni_event_stores": [STORE, {"name": "bills", "database": "orderdb"}]}, "schema events in orderdb"),
         ({"patroni_event_stores": [{**STORE, "name": "A-b", "cdc": True}],

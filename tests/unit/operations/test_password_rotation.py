@@ -49,6 +49,7 @@ def test_weak_passwords_are_named_and_never_shown():
     found = weak_passwords({
         "empty": "", "short": "hunter2", "name_of_it": "name_of_it", "well": "changeme12345", "same": "a" * 20,
         "line": "with a\nline break in it", "umlaut": "Käsebrötchen mit Ei", "good": "Zm9vYmFyYmF6cXV4MTIz",
+        "space": "Zm9vYmFyYmF6cXV4MTIz ", "cluster_postgresql_rewind_password": "Käsebrötchen mit Ei",
     })  # fmt: skip
     assert [text.partition(":")[0] for text in found] == [
         "empty",
@@ -57,6 +58,7 @@ def test_weak_passwords_are_named_and_never_shown():
         "well",
         "same",
         "line",
-        "umlaut",
+        "space",
+        "cluster_postgresql_rewind_password",
     ]
     assert "hunter2" not in "".join(found)

@@ -4,7 +4,8 @@
 from __future__ import annotations
 
 import pytest
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.certificates import fault_of_client
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.grammar.matching import find_violations
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.grammar.table import VARIABLES
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -19,10 +20,6 @@ def test_names_of_applications(sample, name):
 @pytest.mark.parametrize(
     ("name", "words"),
     [
-        ("../ca", "invalid characters"),
-        ("order app", "invalid characters"),
-        ("a" * 65, "longer than 64"),
-        ("", "invalid characters"),
         ("replicator", "reserved for a system user"),
         ("root", "reserved for a system user"),
         ("node1", "used for host certificates"),
@@ -35,9 +32,14 @@ def test_certificate_that_could_impersonate_a_member_is_rejected(sample, name, w
     assert words in problem.found
 
 
+@pytest.mark.parametrize("name", ["../ca", "order app", "a" * 65, ""])
+def test_invalid_certificate_name_is_rejected(sample, name):
+    assert sample.variables(tls_clients=[{"name": name}]).only("invalid_text").subject == "tls_clients[0].name"
+
+
 @given(st.text(max_size=70))
 def test_what_is_allowed_is_a_plain_name_of_a_file(name):
-    if not fault_of_client(name, ()):
+    if not list(find_violations("tls_clients", [{"name": name}], VARIABLES["tls_clients"])):
         assert name not in {"", ".", ".."}
         assert not set(name) & set("/\\\0\n ")
 

@@ -14,30 +14,21 @@ ROLES = Path(__file__).resolve().parents[3] / "roles"
 
 @pytest.mark.parametrize("name", ["orderdb", "order-db", "order.db", "order_db2", "2026", "postgres"])
 def test_names_that_pgbouncers_file_holds(sample, name):
-    assert "database_name" not in sample.variables(patroni_databases=[{"name": name}]).rules()
+    assert {"database_name", "invalid_text"}.isdisjoint(sample.variables(patroni_databases=[{"name": name}]).rules())
 
 
-@pytest.mark.parametrize(
-    ("name", "found"),
-    [
-        ("order db", "not valid in the PgBouncer configuration"),
-        ("order=db", "not valid in the PgBouncer configuration"),
-        ("bücher", "not valid in the PgBouncer configuration"),
-        ("-order", "not valid in the PgBouncer configuration"),
-        ("", "not valid in the PgBouncer configuration"),
-        ("a;b", "not valid in the PgBouncer configuration"),
-        ("o" * 64, "which is 64 bytes long"),
-        ("pgbouncer", "PgBouncer admin console"),
-    ],
-)
-def test_names_that_it_cannot_hold_are_refused(sample, name, found):
-    problem = sample.variables(patroni_databases=[{"name": "fine"}, {"name": name}]).only("database_name")
+@pytest.mark.parametrize("name", ["order db", "order=db", "bücher", "-order", "", "a;b", "o" * 64])
+def test_names_that_it_cannot_hold_are_refused(sample, name):
+    problem = sample.variables(patroni_databases=[{"name": "fine"}, {"name": name}]).only("invalid_text")
     assert problem.subject == "patroni_databases[1].name"
-    assert found in problem.found
+
+
+def test_name_of_the_console_is_rejected(sample):
+    assert "admin console" in sample.variables(patroni_databases=[{"name": "pgbouncer"}]).only("database_name").found
 
 
 def test_pgbouncer_database_names_are_validated(sample):
-    problem = sample.variables(pgbouncer_databases=[{"name": "two words", "database": "orderdb"}]).only("database_name")
+    problem = sample.variables(pgbouncer_databases=[{"name": "two words", "database": "orderdb"}]).only("invalid_text")
     assert problem.subject == "pgbouncer_databases[0].name"
 
 

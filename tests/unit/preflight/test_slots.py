@@ -9,7 +9,6 @@ import pytest
 @pytest.mark.parametrize(
     ("slot", "parameters", "expected"),
     [
-        ({"name": "Feed"}, {}, "the name Feed"),
         ({"name": "node2"}, {}, "a member or another slot"),
         ({"database": "shpo"}, {}, "undeclared database shpo"),
         ({}, {"wal_level": "replica"}, "wal_level replica"),

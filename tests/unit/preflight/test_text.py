@@ -1,0 +1,156 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Preflight and the playbook contracts reject text that would not work, with one error that shows no secret."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+import pytest
+import yaml
+from ansible.inventory.manager import InventoryManager
+from ansible.parsing.dataloader import DataLoader
+from ansible.vars.hostvars import HostVars
+from ansible.vars.manager import VariableManager
+from ansible_collections.holdfast.persistence.plugins.action import _contract, _preflight
+from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight import validation
+
+ROOT = Path(__file__).resolve().parents[3]
+SECRET = "Zm9vYmFyYmF6cXV4MTIz"
+
+
+def check(directory: Path, host: str = "db1", **variables: Any) -> list[Any]:
+    """Return the problems that preflight finds in the inventory of a one-host cluster."""
+    hosts = {"hosts": {host: {"ansible_host": "192.0.2.1"}}}
+    groups = dict.fromkeys(("etcd", "postgresql", "balancer", "valkey", "monitoring"), hosts)
+    variables["cluster_secrets_dir"] = str(directory / "secrets")
+    (directory / "hosts.yml").write_text(yaml.safe_dump({"all": {"vars": variables, "children": groups}}))
+    loader = DataLoader()
+    manager = InventoryManager(loader=loader, sources=[str(directory / "hosts.yml")])
+    task_vars = {
+        "groups": manager.get_groups_dict(),
+        "hostvars": HostVars(manager, VariableManager(loader, manager), loader),
+    }
+    inventory = _preflight.read_inventory(loader, task_vars, {"extra_groups": [], "extra_variables": [], "free_mib": 0})
+    return list(
+        validation.evaluate(
+            inventory, ["etcd_single", "valkey_primaries", "valkey_placement", "valkey_majority"]
+        ).problems
+    )
+
+
+def user(**keys: Any) -> list[dict[str, Any]]:
+    return [{"name": "app", **keys}]
+
+
+@pytest.mark.parametrize(
+    ("place", "value", "found"),
+    [
+        ("patroni_users[0].password", user(password=f"{SECRET}\n"), "ends with a line break"),
+        ("patroni_users[0].password", user(password=f"{SECRET} "), "ends with a space"),
+        ("patroni_users[0].password", user(password=f"e\u0301{SECRET}"), "a hidden value"),
+        ("patroni_users[0].password", user(password=123456789012345), "a number"),
+        ("patroni_users[0].name", user(name="a" * 64), "'aaa"),
+        ("patroni_users[0].name", user(name="team/app"), "'team/app'"),
+        ("patroni_users[0].expires", user(expires="2030-02-30"), "'2030-02-30'"),
+        ("valkey_users[0].name", user(name="order app"), "'order app'"),
+        ("valkey_users[0].password", user(password=f"{SECRET}\r\n"), "ends with a line break"),
+        ("valkey_users[0].rules", user(rules=f"read >{SECRET}"), "a hidden value"),
+        ("cluster_valkey_admin_password", f"{SECRET}\n", "ends with a line break"),
+        ("cluster_postgresql_replication_password", f"{SECRET}\\", "a hidden value"),
+        ("cluster_postgresql_superuser_password", f"{SECRET}ä", "a hidden value"),
+        ("cluster_name", "my cluster", "'my cluster'"),
+        ("cluster_name", ["orders"], "a list"),
+        ("cluster_tls_dir", "/etc/ssl/orders/", "'/etc/ssl/orders/'"),
+        ("etcd_data_dir", "/srv/etcd data", "'/srv/etcd data'"),
+        ("etcd_extra_environment", {f"ETCD_X={SECRET}": ""}, "the key 'ETCD_X=...'"),
+        ("patroni_application_networks[0]", ["192.0.2.7"], "'192.0.2.7'"),
+        ("patroni_hba[0]", ["hostssl shop app 192.0.2.7 md5"], "CIDR"),
+        ("patroni_hba[0]", ["hostssl shop app 192.0.2.7/32 md5\n"], "ends with a line break"),
+        ("patroni_parameters.work_mem", {"work_mem": "4MB\n"}, "ends with a line break"),
+        ("patroni_databases[0].name", [{"name": "order db"}], "'order db'"),
+        ("patroni_databases[0].name", [{"name": "o" * 60}], "is too long"),
+        ("monitoring_remote_write[0].basic_auth.password", [{"basic_auth": {"password": f"{SECRET}\n"}}], "line break"),
+        ("backup_jobs[0].name", [{"name": "Nightly", "kind": "prune", "calendar": "daily"}], "'Nightly'"),
+        (
+            "backup_offsite[0].endpoint",
+            [{"name": "a", "type": "s3", "bucket": "b", "endpoint": "http://[x"}],
+            "a hidden value",
+        ),
+        ("applications[0].name", [{"name": "../up", "valkey": True}], "'../up'"),
+        ("patroni_logical_slots[0].name", [{"name": "Feed", "state": "absent"}], "'Feed'"),
+        ("tls_clients[0].name", [{"name": "../ca"}], "'../ca'"),
+    ],
+    ids=lambda value: value if isinstance(value, str) and SECRET not in value else "",
+)
+def test_invalid_text_is_rejected_once(tmp_path: Path, place: str, value: Any, found: str) -> None:
+    (problem,) = check(tmp_path, **{place.replace("[", ".").split(".")[0]: value})
+    assert problem.subject == place
+    assert found in problem.found
+    assert SECRET not in validation.render([problem])
+
+
+def test_bucket_that_pgbackrest_rejects_is_rejected(tmp_path: Path) -> None:
+    store = {
+        "name": "s3",
+        "type": "s3",
+        "bucket": "example.org",
+        "endpoint": "localhost",
+        "region": "a",
+        "key_type": "auto",
+    }
+    (problem,) = check(tmp_path, pgbackrest_repositories=[store])
+    assert problem.subject == "pgbackrest_repositories[0].bucket"
+
+
+def test_text_that_works_is_accepted(tmp_path: Path) -> None:
+    password = "Käse 'brot'  \"#1\" \\ $HOME; 100%"
+    variables = {
+        "zone": "Rack 1",
+        "patroni_users": user(name="Jo O'Neil@example.org", password=password, expires="Jan 31 2030"),
+        "valkey_users": user(name="app:worker", password=password, rules="~app:*\n+@read\n"),
+        "cluster_valkey_replication_password": password,
+        "patroni_parameters": {"log_line_prefix": "%m [%p] ", "work_mem": 4096, "jit": False},
+        "monitoring_receiver": {"slack_configs": [{"text": "two\nlines\n"}]},
+    }
+    assert check(tmp_path, "DB_1.example.org", **variables) == []
+
+
+@pytest.mark.parametrize("name", ["db 1", "db#1", "bücher", "d" * 40 + "." + "b" * 40])
+def test_invalid_host_name_is_rejected(tmp_path: Path, name: str) -> None:
+    assert [problem.subject for problem in check(tmp_path, name)] == ["inventory_hostname"]
+
+
+@pytest.mark.parametrize("file", ["patroni", "valkey_user_app", "valkey_admin.next"])
+@pytest.mark.parametrize(
+    "content", [f"{SECRET}\n# rotated in May\n".encode(), f"\ufeff{SECRET}".encode(), SECRET.encode("utf-16"), b"\n"]
+)
+def test_invalid_secret_file_is_rejected(tmp_path: Path, file: str, content: bytes) -> None:
+    (tmp_path / "secrets").mkdir(mode=0o700)
+    for name, text in {file: content, "etcd_root": f"{SECRET}\r\n".encode(), "notes": b"not\na secret"}.items():
+        (tmp_path / "secrets" / name).write_bytes(text)
+    (problem,) = check(tmp_path, valkey_users=user())
+    assert problem.subject == str(tmp_path / "secrets" / file)
+    assert SECRET not in validation.render([problem])
+
+
+@pytest.mark.parametrize(
+    ("playbook", "place", "value"),
+    [
+        ("clone", "clone_source.passphrase", {"cluster_name": "orders", "passphrase": f"{SECRET}\n"}),
+        ("clone", "clone_sql[0].database", [{"database": "shop\n", "query": "SELECT\n1"}]),
+        ("restore_logical", "restore_into", "d" * 64),
+        ("events_export", "events_export_recipients[0]", f"AGE-SECRET-KEY-{SECRET}"),
+    ],
+    ids=["passphrase", "database", "long", "recipient"],
+)
+def test_invalid_playbook_variable_is_rejected(playbook: str, place: str, value: Any) -> None:
+    name = place.replace("[", ".").split(".")[0]
+    options = yaml.safe_load((ROOT / f"playbooks/specs/{playbook}.yml").read_text())["argument_specs"]["main"][
+        "options"
+    ]
+    with pytest.raises(Refusal) as caught:
+        _contract.ActionModule._chosen(name, options[name], {"db1": {name: value}})
+    assert str(caught.value).startswith(f"{place} is ")
+    assert SECRET not in str(caught.value)
