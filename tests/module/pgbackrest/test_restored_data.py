@@ -24,12 +24,17 @@ MARKER, PASSPHRASE = "unmasked-value", "the passphrase of the source"
 # Hashes do not compress, so the statistics of the notes are stored in a TOAST table and the marker stays searchable.
 SOURCE = f"""
 CREATE ROLE removed LOGIN PASSWORD 'old'; CREATE ROLE locked LOGIN PASSWORD 'old'; CREATE ROLE other LOGIN PASSWORD 'old';
-CREATE DATABASE shop;
+CREATE ROLE shop; CREATE ROLE outsider;
+CREATE DATABASE shop OWNER shop;
+ALTER DATABASE shop SET client_min_messages = error;
 \\connect shop
+SET ROLE shop;
 CREATE TABLE customers AS SELECT id, '{MARKER}' || id % 3 AS email, md5(id::text) || '{MARKER}' || md5((-id)::text) AS note
 FROM generate_series(1, 300) id;
 CREATE INDEX ON customers (lower(email));
 CREATE STATISTICS both_columns (mcv) ON email, note FROM customers;
+ALTER TABLE customers ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY;
+RESET ROLE;
 ANALYZE;
 """
 AFTER_BACKUP = f"INSERT INTO customers VALUES (0, '{MARKER}', ''); ANALYZE customers"
@@ -125,10 +130,14 @@ def clone(site: Site) -> Path:
     environments = f"cat /proc/$PPID/environ /proc/self/environ > {site.root}"
     queries = [MASK, f"COPY (SELECT) TO PROGRAM '{environments}/server; cat'", f"\\! {environments}/psql"]
     queries.append(f"\\! cat {site.root}/clone/*.conf {site.root}/clone/postmaster.opts > {site.root}/configuration")
-    sql = [{"database": "shop", "query": query} for query in queries]
+    sql = [{"database": "shop", "query": query, "role": "" if query == MASK else "postgres"} for query in queries]
+    return create_clone(site, "clone", sql)
+
+
+def create_clone(site: Site, data: str, sql: list[dict[str, str]]) -> Path:
     options = json.dumps({"source": "source", "sql": sql, "spool_dir": str(site.root / "spool")})
-    site.restore("clone", stanza="staging", clone=options, sources=json.dumps([site.repository]))
-    return site.root / "clone"
+    site.restore(data, stanza="staging", clone=options, sources=json.dumps([site.repository]))
+    return site.root / data
 
 
 def find_marker(directory: Path) -> list[str]:
@@ -159,10 +168,16 @@ def test_clone_sql_cannot_read_the_credentials_of_the_source(site: Site, source:
 
 
 @pytest.mark.full
+def test_clone_fails_if_vacuum_skips_a_table_in_a_database_that_hides_warnings(site: Site) -> None:
+    with pytest.raises(Exception, match=r"clone_sql\[0\] failed.*vacuum"):
+        create_clone(site, "skipped", [{"database": "shop", "query": "VACUUM FULL customers", "role": "outsider"}])
+
+
+@pytest.mark.full
 def test_restore_brings_back_no_revoked_login(site: Site) -> None:
     site.restore(
         "restored", {"retired_roles": ["removed", "pg_monitor"]}, stanza="source", locked_users=["locked", "unknown"]
     )
     with site.running("restored"):
         found = site.sql("SELECT rolname, rolcanlogin, rolpassword IS NULL FROM pg_authid WHERE oid > 16383 ORDER BY 1")
-    assert found.split() == ["locked|f|f", "other|t|f", "removed|f|t"]
+    assert found.split() == ["locked|f|f", "other|t|f", "outsider|f|t", "removed|f|t", "shop|f|t"]
