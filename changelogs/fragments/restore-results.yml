@@ -9,6 +9,7 @@ breaking_changes:
     other existing roles only with ``restore_replace=true``.
 minor_changes:
   - check - the critical rule ``operation_unfinished`` reports an unfinished restore, clone, disaster recovery or upgrade.
+  - check - ``operation_unfinished`` also warns about an unfinished password or certificate rotation.
   - postgresql_passwords - add the ``skip_missing`` option.
   - valkey_restore - add the ``unfinished`` option.
 security_fixes:
@@ -21,5 +22,7 @@ bugfixes:
   - restore_postgresql, clone, disaster_recovery, upgrade_postgresql - the final backup waits for pgBackRest's lock.
   - restore_postgresql, upgrade_postgresql - the operation is no longer recorded as complete if the backup host has failed.
   - disaster_recovery - the report states when PostgreSQL was restored by an earlier run.
+  - rotate_certificates - all certificates are reissued, even if an earlier run was left unfinished.
+  - rotate_passwords - fail if ``rotate_passwords_users`` names an unknown user, or if an unfinished rotation does not include a requested user.
   - reboot - ``reboot_force`` reboots all hosts, even if an earlier run was interrupted.
   - upgrade_postgresql - rolling back a logical upgrade after a password rotation sets the current passwords before the replicas start.

@@ -10,13 +10,14 @@ import datetime
 import json
 import os
 from dataclasses import asdict
+from pathlib import Path
 
 from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
 
 from ..module_utils.files.content import replace_file
-from ..module_utils.findings import at_least, by_severity, to_dict, worst
+from ..module_utils.findings import Finding, at_least, by_severity, to_dict, worst
 from ..module_utils.patroni.preconditions import check_members
 from ..module_utils.postgresql.sessions import Session, check_pools
 from ..module_utils.programs import folder
@@ -29,6 +30,7 @@ from ..plugin_utils.model import recovery_kit
 from ..plugin_utils.programs import collection
 from ..plugin_utils.report import page, terminal
 from ..plugin_utils.templates import plain
+from ..plugin_utils.tls.steps import STATE_FILE
 
 DISPLAY = Display()
 # Maps each engine-specific query to its check name and the engine that must be in the inventory.
@@ -68,7 +70,7 @@ class ActionModule(ActionBase):
             show(options["format"], seen, terminal.render(seen))
             return {**result, "changed": False}
         kit = recovery_kit.check(*recovery_kit.current(self._loader, task_vars))
-        findings = by_severity([*evaluate(seen, answers, plan, options), *kit])
+        findings = by_severity([*evaluate(seen, answers, plan, options), *kit, *check_rotations(plan)])
         if options["view"] == "report":
             return {**result, **self._write(options["file"], seen, findings)}
         summary = {"findings": [to_dict(finding) for finding in findings], "worst": worst(findings) or ""}
@@ -101,6 +103,24 @@ def read_authorities(path):
         return []
     with open(path, encoding="utf-8") as stream:
         return digests(stream.read())
+
+
+def check_rotations(plan):
+    """Yield a warning for each unfinished rotation, whose progress is recorded only on the controller."""
+    directory = Path(plan["secrets_dir"]).expanduser()
+    files = sorted(path.name for pattern in ("*.next", "*.previous") for path in directory.glob(pattern))
+    unfinished = {}
+    if files:
+        unfinished[f"A password rotation is unfinished ({', '.join(files)})"] = (
+            "Run rotate_passwords.yml, update the applications, then run it with rotate_passwords_finish=true."
+            " Delete the files of users that were removed in the meantime."
+        )
+    if Path(plan["tls"]["folder"], STATE_FILE).expanduser().exists():
+        unfinished["A certificate rotation is unfinished"] = (
+            "Run rotate_certificates.yml, which names any remaining step."
+        )
+    for found, remedy in unfinished.items():
+        yield Finding("operation_unfinished", "warning", "controller", found, "a finished operation", remedy)
 
 
 def evaluated(answer):

@@ -532,6 +532,11 @@ def _rotation(cluster: Cluster, host: Host) -> Plan:
     own += only(cluster.group("balancer"), "pgbouncer_console")
     users = user_passwords(host)
     chosen = host.variables.get("__options", {}).get("rotate_passwords_users")
+    if unknown := [name for name in chosen or () if name not in users]:
+        raise Refusal(
+            f"Unknown user {', '.join(unknown)} in rotate_passwords_users",
+            f"Choose from {', '.join(users) or 'the users in patroni_users'}.",
+        )
     given = {name: reference for name, reference in users.items() if reference[secrets.KEY] == "variable"}
     return {
         "secrets": [*own, *secrets.generated_names(users)],

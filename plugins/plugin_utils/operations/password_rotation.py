@@ -44,15 +44,20 @@ def plan(
                 "Run the playbook without rotate_passwords_finish first, then update your applications with the new passwords.",
             )
         return [Change("delete", f"{name}.previous") for name in old], "" if old else "No rotation is in progress."
+    # A secret without a file comes from the inventory. An existing NAME.next stays, because servers may accept it already.
+    missing = [name for name in names if name in selected and name in files and name not in (*new, *old)]
+    if old and missing and not new:
+        raise Refusal(
+            f"The previous rotation is unfinished and does not include {', '.join(missing)}, which cannot be rotated yet",
+            "Finish it with rotate_passwords_finish=true, then rerun the playbook. If it was interrupted, first rerun it with the same"
+            " rotate_passwords_users.",
+        )
     if old:
         return [], (
             f"Resuming the previous rotation because the old passwords for {', '.join(old)} are still valid. No new passwords were"
             " generated. Finish this rotation with rotate_passwords_finish=true before starting a new one."
         )
-    # A secret without a file comes from the inventory. An existing NAME.next stays, because servers may accept it already.
-    return [
-        Change("generate", f"{name}.next") for name in names if name in selected and name in files and name not in new
-    ], ""
+    return [Change("generate", f"{name}.next") for name in missing], ""
 
 
 def weak_passwords(passwords: Mapping[str, object]) -> list[str]:

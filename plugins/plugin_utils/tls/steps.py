@@ -59,8 +59,9 @@ def refusal(state: State, step: str) -> str:
 
 
 def take(state: State, step: str, now: datetime.datetime) -> State:
-    """Return the state after starting a step. A repeated step keeps the certificates it has already issued."""
-    if step == state.step:
+    """Return the state after starting a step. A repeated step of a CA rotation keeps the certificates it has already issued."""
+    # `leaves` starts over, because the unfinished run may be months old and its keys may have leaked since.
+    if step == state.step and state.replaces_authority:
         return state
     return State(step, now.replace(microsecond=0), False)
 

@@ -30,6 +30,10 @@ def test_check_reports_and_restart_rejects_what_a_stopped_member_lacks(cluster, 
     cluster.primary.query(f"CREATE TABLESPACE space LOCATION '{space}'")
     space.rename(cluster.folder / "unmounted")
 
+    (tmp_path / "secrets/tls").mkdir(parents=True)
+    for name in ("valkey_admin.previous", "tls/rotation.json"):
+        (tmp_path / "secrets" / name).touch()
+
     answers = {"/cluster": {"members": MEMBERS, "pause": True}, "/config": {}, "/history": []}
     with patroni(cluster.authority, answers) as url:
         hosts = {}
@@ -52,6 +56,8 @@ def test_check_reports_and_restart_rejects_what_a_stopped_member_lacks(cluster, 
     report, _, failure = output.partition("A precondition is not met")
     assert re.search(r"node2  \[startup_requirement\]\s+Found: +lacks the preloaded library declared_meanwhile", report)
     assert re.search(r"node2  \[startup_requirement\]\s+Found: +lacks the tablespace directory", report)
+    for kind in ("password", "certificate"):
+        assert re.search(rf"controller  \[operation_unfinished\]\s+Found: +A {kind} rotation is unfinished", report)
     assert "Repair started" in report
     failure = " ".join(failure.split())
     for text in ("Patroni is paused", "node2: lacks the preloaded library", "node2: lacks the tablespace", "site.yml"):

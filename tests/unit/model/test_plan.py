@@ -104,6 +104,7 @@ def test_plan_without_facts_has_what_operations_need_to_connect() -> None:
         ({"patroni_synchronous_mode": "sometimes"}, "patroni_synchronous_mode is 'sometimes'. Choose from"),
         ({"facts": {"db1": Facts("sid")}}, "OS release 'sid' is not supported"),
         ({"cluster_applications": [{"name": "idle"}]}, "application idle does not define 'databases'"),
+        ({"__options": {"rotate_passwords_users": ["ordres"]}}, "Unknown user ordres in rotate_passwords_users"),
     ],
 )
 def test_bad_input_is_rejected_by_name(arguments: dict[str, Any], message: str) -> None:

@@ -45,6 +45,13 @@ def test_old_passwords_stay_until_the_new_ones_are_current() -> None:
         plan("finish", NAMES, NAMES, {"admin", "admin.previous", "orders", "orders.next"})
 
 
+def test_an_unfinished_rotation_of_other_users_does_not_satisfy_a_request() -> None:
+    files = dict.fromkeys(NAMES[:3], "old")
+    rotate(files, {"admin", "backup"}, ("begin", "switch"))
+    with pytest.raises(Refusal, match="does not include orders"):
+        plan("begin", NAMES, {"admin", "orders"}, set(files))
+
+
 def test_weak_passwords_are_named_and_never_shown():
     found = weak_passwords({
         "empty": "", "short": "hunter2", "name_of_it": "name_of_it", "well": "changeme12345", "same": "a" * 20,

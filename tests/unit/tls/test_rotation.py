@@ -89,6 +89,13 @@ def test_all_certificates_are_reissued_once(tmp_path):
     assert not (tmp_path / "rotation.json").exists()
 
 
+def test_an_unfinished_rotation_does_not_satisfy_a_later_one(tmp_path):
+    provide(tmp_path, NOW)
+    for now in (LATER, LATER + datetime.timedelta(days=90)):
+        rotate(tmp_path, now).take("leaves")
+        assert set(provide(tmp_path, now).issued) == {"etcd", "valkey", "clients/orderapp"}
+
+
 def test_ca_is_replaced_in_three_steps(tmp_path):
     provide(tmp_path, NOW)
     (old,) = trusted(tmp_path)
