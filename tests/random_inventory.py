@@ -173,10 +173,11 @@ def _draw_patroni(draw: Drawer) -> dict[str, Any]:
         "patroni_hba": [
             draw.pick(
                 "patroni_hba",
-                "hostssl all all 127.0.0.1/32 scram-sha-256",
+                "hostssl all all 198.18.0.0 255.254.0.0 scram-sha-256",
                 "hostssl\tall all samehost md5 # a's",
                 "host all o'neil ::1/128 md5",
-            )
+            ),
+            "hostssl all all 127.0.0.1/32 scram-sha-256",
         ],
         "patroni_initdb": [
             draw.pick("patroni_initdb", "no-sync", "--no-sync"),

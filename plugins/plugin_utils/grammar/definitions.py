@@ -168,6 +168,8 @@ JOB = Grammar(
 )
 ARCHIVE = Grammar("up to 63 lowercase letters, digits, hyphens and underscores", test=_parses(archive.check_name))
 PARAMETER = Grammar("a parameter name of letters, digits, underscores and dots", r"(?a)[A-Za-z_]\w*(\.[A-Za-z_]\w*)*")
+# Unlike SET, postgresql.conf accepts only one dot (guc-file.l, QUALIFIED_ID).
+FILE_PARAMETER = Grammar("letters, digits, underscores and at most one dot", r"(?a)[A-Za-z_]\w*(\.[A-Za-z_]\w*)?")
 OPTION = Grammar("an option name of letters, digits, hyphens and underscores", r"(?a)[A-Za-z][\w-]*")
 VARIABLE = Grammar("letters, digits and underscores, not starting with a digit", r"(?a)[A-Za-z_]\w*")
 SYSCTL = Grammar("a kernel parameter, such as vm.swappiness", r"(?a)/?\w[\w@:-]*([./][\w@:-]+)*")
