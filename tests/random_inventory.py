@@ -34,7 +34,7 @@ NETWORKS = (
 )
 HOSTS = ("localhost", "127.0.0.1", "::1", "[::1]", "127.0.0.300", "localhost:80")
 SIZES = ("64mb", "64MB", "70000k", "1gb", 67108864, "64 mb", "64MiB", "0.5gb", "64M")
-DURATIONS = ("30s", "1min", "2 min", "1.5min", 45, "30sec", "1m", "30S")
+DURATIONS = ("30s", "1min", "2 min", "1.5min", "45000ms", "30sec", "1m", "30S")
 RULES = (
     "~* &* +@all", "~app:* %R~other:* &news -@all +@read +ping +config|get", "allkeys allchannels allcommands", "+@ALL ~a\n~b",
     "+ping (+get ~a:*) (+set %W~b:*)", "~* ~a +ping", "&* &a +ping", "~* resetkeys ~a +ping", "+@none", "reset +ping", "ping", "(+ping",
