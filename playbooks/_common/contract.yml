@@ -30,6 +30,7 @@
 
     - name: Check that the host is reachable and belongs to this cluster
       holdfast.persistence._identify:
+        playbook: "{{ __playbook }}"
         peers: "{{ __contract.peers }}"
       when: inventory_hostname in __contract.used and __identify | default(true)
 

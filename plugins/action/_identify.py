@@ -32,8 +32,17 @@ READ_MOUNTS = rf"""sed -n 's/%%/%/g; s/^{mounts.ASSERTION}//p' {mounts.DROP_IN.f
   while read -r path; do findmnt --nocanonicalize --mountpoint "$path" >/dev/null || echo "unmounted=$path"; done"""
 # A refused connection also shows that the host is up.
 PROBE = "(said=$(LC_ALL=C timeout 5 bash -c {} 2>&1) || case $said in *refused*) ;; *) echo silent={};; esac) &"
-# One port per group that the firewall opens to cluster hosts.
-PORTS = {"postgresql": "postgresql", "balancer": "pgbouncer", "etcd": "etcd_client"}
+# Each line has the address and port of another host, as of the last site.yml.
+PEERS = "/etc/holdfast/peers"
+PROBE_OPEN = "(timeout 5 bash -c {} 2>/dev/null && echo open={}) &"
+# The units whose configuration or data is deleted when a host leaves a group.
+UNITS = {
+    "postgresql": ["patroni.service", "postgresql@*.service"],
+    "etcd": ["etcd.service"],
+    "balancer": ["haproxy.service", "keepalived.service", "pgbouncer.service"],
+    "valkey": ["valkey-server@*.service"],
+    "monitoring": ["prometheus.service"],
+}
 # Seen with ansible-core 2.19.14 and sudo-rs 0.2.5 and 0.2.15.
 SUDO_RS = (
     "If the host uses sudo-rs (the default on Ubuntu 26.04), use ansible-core 2.22 or later or enable passwordless sudo"
@@ -49,13 +58,18 @@ class ActionModule(ActionBase):
         host, own = task_vars["inventory_hostname"], variables.of_host(self._loader, task_vars)
         try:
             script = READ_NAME.format(tls=shlex.quote(str(own["cluster_tls_dir"])))
-            output = self._shell_output(f"{script}; {READ_MOUNTS}")
+            output = self._shell_output(f"{script}; sed 's/^/peer=/' {PEERS} 2>/dev/null; {READ_MOUNTS}")
             found = next(iter(values(output, "cluster")), "")
             if found and found != str(own["cluster_name"]):
                 raise Refusal(
                     f"{host} belongs to the cluster '{found}', but cluster_name is '{own['cluster_name']}'",
                     "Correct the inventory. To reuse the host, first run remove_node.yml or destroy.yml against its current cluster",
                 )
+            # During renumber.yml, the hosts may still answer on their previous addresses.
+            if options["playbook"] != "renumber":
+                self._require_same_cluster(values(output, "peer"), task_vars)
+            if not found and options["playbook"] in ("destroy", "remove_node"):
+                self._require_unused(task_vars)
             if unmounted := ", ".join(values(output, "unmounted")):
                 raise Refusal(f"{unmounted} on {host} is used for cluster data but is not mounted", mounts.REMEDY)
             # The other hosts' firewalls do not allow connections from a new host yet.
@@ -82,15 +96,52 @@ class ActionModule(ActionBase):
             raise AnsibleConnectionFailure(done["stderr"] + done["stdout"])
         return done["stdout"]
 
+    def _require_same_cluster(self, recorded, task_vars):
+        """Raise Refusal if most of the host's recorded peers are missing from the inventory and one of those is running.
+
+        A copied inventory can have the same name and secrets. Hosts that were lost or removed no longer accept connections.
+        """
+        try:
+            listed = {
+                str(variables.of_inventory_host(self._loader, task_vars["hostvars"], name)["cluster_address"])
+                for name in (task_vars["groups"]["all"] if recorded else ())
+            }
+        except Refusal:
+            # Preflight, or resolving the inventory, reports this next.
+            return
+        peers = dict(line.partition(" ")[::2] for line in recorded)
+        missing = {address: port for address, port in peers.items() if address not in listed}
+        if 2 * len(missing) <= len(peers):
+            return
+        probes = (
+            PROBE_OPEN.format(shlex.quote(f": <{shlex.quote(f'/dev/tcp/{address}/{port}')}"), shlex.quote(address))
+            for address, port in missing.items()
+        )
+        if running := ", ".join(sorted(values(self._shell_output(" ".join([*probes, "wait"])), "open"))):
+            raise Refusal(
+                f"{task_vars['inventory_hostname']} belongs to a cluster of the same name that is running on {running},"
+                " which this inventory does not list",
+                "Correct the host's address if the inventory is a copy, or run renumber.yml if the addresses have changed."
+                f" If the host has left that cluster, delete {PEERS} on it",
+            )
+
+    def _require_unused(self, task_vars):
+        """Raise Refusal if the host runs a service that would be deleted. Only for hosts that were never configured."""
+        units = [unit for group in task_vars["group_names"] for unit in UNITS.get(group, ())]
+        script = (
+            f"systemctl list-units --state=running --plain --no-legend {shlex.join(units)} | sed 's/ .*//; s/^/unit=/'"
+        )
+        if units and (running := ", ".join(values(self._shell_output(script), "unit"))):
+            raise Refusal(
+                f"{task_vars['inventory_hostname']} runs {running}, but this collection has not configured that host",
+                "Remove the host from the inventory. To delete these services and their data anyway, stop them first",
+            )
+
     def _silent(self, peers, task_vars):
         cluster, probes = variables.of_inventory(self._loader, task_vars), []
         for peer in (cluster.hosts[name] for name in peers):
-            ports = [peer.ports[port] for group, port in PORTS.items() if peer.runs(group)] + peer.valkey_ports
-            ports += [peer.ports["pgbackrest"]] if peer.runs_pgbackrest else []
-            if ports:
-                probes.append(
-                    PROBE.format(shlex.quote(f": </dev/tcp/{peer.address}/{ports[0]}"), shlex.quote(peer.name))
-                )
+            if port := peer.probe_port:
+                probes.append(PROBE.format(shlex.quote(f": </dev/tcp/{peer.address}/{port}"), shlex.quote(peer.name)))
         return sorted(values(self._shell_output(" ".join([*probes, "wait"])), "silent"))
 
 

@@ -14,9 +14,13 @@ version_added: 0.3.0
 author: The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
-  - A host that has never been configured passes the check.
+  - A host that has never been configured passes the check, unless the playbook would delete a service that is running there.
   - An interrupted release upgrade can break Python on a host, so this action plugin uses only the shell.
 options:
+  playbook:
+    description: Name of the playbook that is running.
+    type: str
+    default: ""
   peers:
     description: Other cluster hosts that must be reachable from this host over TCP.
     type: list

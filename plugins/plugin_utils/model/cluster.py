@@ -181,6 +181,13 @@ class Host:
         """The ports of the host's Valkey instances."""
         return [int(instance["port"]) for instance in self["valkey_instances"]] if self.runs("valkey") else []
 
+    @cached_property
+    def probe_port(self) -> int | None:
+        """A port on which the host accepts connections from all cluster hosts while it is running, if it has one."""
+        services = {"postgresql": "postgresql", "balancer": "pgbouncer", "etcd": "etcd_client"}
+        ports = [self.ports[name] for group, name in services.items() if self.runs(group)] + self.valkey_ports
+        return next(iter(ports + only(self.runs_pgbackrest, self.ports["pgbackrest"])), None)
+
     def replicates_valkey(self, *groups: str) -> bool:
         """Return whether Valkey runs in replication mode and, if groups are given, the host is in one of them."""
         enabled = self["valkey_mode"] == "replication" and bool(self["groups"].get("valkey"))

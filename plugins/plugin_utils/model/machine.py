@@ -65,6 +65,11 @@ def plan(cluster: Cluster, host: Host) -> Plan:
         "had_rules": FIREWALL_RULES in host.facts.files,
         "rules_drifted": host.facts.rules_drifted and (closes or host["host_firewall"]),
         "management_ports": _management_ports(host),
+        "peers": sorted(
+            f"{peer.address} {peer.probe_port}"
+            for peer in (cluster.hosts[name] for name in cluster.managed if name != host.name)
+            if peer.probe_port
+        ),
         **boot.plan(host, host.facts.mounts),
         **_firewall(cluster, host),
     }

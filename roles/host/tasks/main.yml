@@ -25,6 +25,7 @@
   holdfast.persistence._service:
     files:
       - {path: /etc/holdfast/cluster-name, lines: ["{{ cluster_plan.name }}"]}
+      - {path: /etc/holdfast/peers, lines: "{{ cluster_plan.host.peers }}"}
       - {path: "{{ __host_firewall_rules }}", template: firewall.nft.j2, only_if: &rules "{{ cluster_plan.host.has_rules }}"}
       - {path: "{{ __host_firewall_unit }}", template: holdfast-firewall.service.j2, only_if: *rules}
       - {path: "{{ __host_firewall_watch }}", template: holdfast-firewall-watch.service.j2, only_if: *rules}

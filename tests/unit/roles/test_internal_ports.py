@@ -44,3 +44,11 @@ def test_next_run_detects_the_setting_from_the_rules(tmp_path: Path, firewall: b
     (tmp_path / "holdfast").mkdir()
     render_into(tmp_path / "holdfast", ["host/firewall.nft"], host_firewall=firewall, host_internal_ports=setting)
     assert managed(str(tmp_path), str(tmp_path), "/none")["closed_ports"] is (setting == "closed")
+
+
+def test_host_records_an_open_port_of_every_other_host() -> None:
+    found = plan()
+    peers = dict(line.split() for line in found["host"]["peers"])
+    assert len(peers) == len(HOSTS) - 1
+    assert found["address"] not in peers
+    assert set(peers.values()) == {str(found["ports"]["postgresql"]), "7001", str(found["ports"]["pgbackrest"])}

@@ -1,0 +1,90 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A host is not taken from a cluster of the same name, or from an owner who does not use the collection."""
+
+from __future__ import annotations
+
+import socket
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+from unittest import mock
+
+import pytest
+from ansible.errors import AnsibleActionFail
+from ansible.parsing.dataloader import DataLoader
+from ansible_collections.holdfast.persistence.plugins.action._identify import ActionModule
+
+HOST = "127.0.0.3"
+PRODUCTION = ["127.0.0.1", "127.0.0.2", "127.0.0.4"]
+STAGING = ["127.0.1.1", "127.0.1.2", "127.0.1.4"]
+
+
+def identify(root: Path, playbook: str, others: list[str]) -> dict[str, Any]:
+    """Run the action for HOST with a real shell. root replaces /etc, and comes first in PATH."""
+
+    def execute(script: str) -> dict[str, Any]:
+        command = ["sh", "-c", f"PATH={root}:$PATH; " + script.replace("/etc/", f"{root}/")]
+        done = subprocess.run(command, capture_output=True, text=True, check=False)
+        return {"rc": done.returncode, "stdout": done.stdout, "stderr": done.stderr}
+
+    task = mock.Mock(args={"playbook": playbook}, async_val=0, check_mode=False)
+    action = ActionModule(task, mock.Mock(), mock.Mock(), DataLoader(), mock.Mock())
+    task_vars = {
+        "inventory_hostname": HOST,
+        "cluster_name": "orders",
+        "cluster_tls_dir": str(root),
+        "group_names": ["etcd"],
+        "groups": {"all": [HOST, *others]},
+        "hostvars": SimpleNamespace(raw_get=lambda name: {"cluster_address": name}),
+    }
+    with mock.patch.object(action, "_low_level_execute_command", execute):
+        return dict(action.run(task_vars=task_vars))
+
+
+@pytest.fixture
+def peer(tmp_path: Path) -> Iterator[socket.socket]:
+    """Make HOST a member of production, and return the listener of the only peer that is running."""
+    with socket.create_server((PRODUCTION[0], 0)) as listener:
+        (tmp_path / "holdfast").mkdir()
+        (tmp_path / "holdfast/cluster-name").write_text("orders\n")
+        port = listener.getsockname()[1]
+        (tmp_path / "holdfast/peers").write_text("".join(f"{address} {port}\n" for address in PRODUCTION))
+        yield listener
+
+
+@pytest.mark.usefixtures("peer")
+@pytest.mark.parametrize("playbook", ["destroy", "site", "recover_secrets"])
+@pytest.mark.parametrize("others", [STAGING, [*STAGING[:2], PRODUCTION[2]], []], ids=["one", "two", "alone"])
+def test_leftover_production_host_is_rejected(tmp_path: Path, playbook: str, others: list[str]) -> None:
+    with pytest.raises(AnsibleActionFail, match=r"same name that is running on 127\.0\.0\.1, which"):
+        identify(tmp_path, playbook, others)
+
+
+@pytest.mark.usefixtures("peer")
+@pytest.mark.parametrize(
+    ("playbook", "others"),
+    [("destroy", PRODUCTION), ("site", PRODUCTION + STAGING), ("site", PRODUCTION[1:]), ("renumber", STAGING)],
+)
+def test_own_inventory_may_change(tmp_path: Path, playbook: str, others: list[str]) -> None:
+    assert identify(tmp_path, playbook, others)["cluster"] == "orders"
+
+
+def test_survivor_of_a_lost_cluster_is_accepted(tmp_path: Path, peer: socket.socket) -> None:
+    peer.close()
+    assert identify(tmp_path, "disaster_recovery", STAGING)["cluster"] == "orders"
+
+
+@pytest.mark.parametrize("playbook", ["destroy", "remove_node"])
+def test_services_of_an_unconfigured_host_are_not_deleted(tmp_path: Path, playbook: str) -> None:
+    systemctl = tmp_path / "systemctl"
+    systemctl.write_text(
+        '#!/bin/sh\ncase "$*" in *etcd.service*) echo "etcd.service loaded active running etcd";; esac\n'
+    )
+    systemctl.chmod(0o755)
+    with pytest.raises(AnsibleActionFail, match=r"runs etcd\.service, but"):
+        identify(tmp_path, playbook, [])
+    assert identify(tmp_path, "adopt", [])["cluster"] == ""
+    systemctl.write_text("#!/bin/sh\n")
+    assert identify(tmp_path, playbook, [])["cluster"] == ""
