@@ -33,4 +33,5 @@ class ActionModule(WithProgress):
                 "msg": result.get("stderr", "").strip() or result.get("msg", "holdfast-backup failed"),
             }
         output = json.loads(result["stdout"])
-        return {"changed": bool(output.get("changed", not output.get("skipped"))), "output": output}
+        changed = bool(output.get("changed", not output.get("skipped")))
+        return {"changed": changed, "output": output, "warnings": output.get("task_warnings", [])}

@@ -6,8 +6,10 @@
 
 from __future__ import annotations
 
+import contextlib
 import re
 import shlex
+from pathlib import Path
 
 from ansible.errors import AnsibleActionFail, AnsibleConnectionFailure
 from ansible.plugins.action import ActionBase
@@ -17,6 +19,7 @@ from ..module_utils.refusal import Refusal
 from ..modules._identify import DOCUMENTATION
 from ..plugin_utils.arguments import documented
 from ..plugin_utils.model import variables
+from ..plugin_utils.tls.common_name import COMMON_NAME_LIMIT
 
 # Hosts deployed with release 0.2 store the cluster name only in service configuration and in certificates from the internal CA.
 READ_NAME = r"""(
@@ -70,6 +73,8 @@ class ActionModule(ActionBase):
                 self._require_same_cluster(values(output, "peer"), task_vars)
             if not found and options["playbook"] in ("destroy", "remove_node"):
                 self._require_unused(task_vars)
+            if options["playbook"] == "destroy" and task_vars["__options"]["destroy_secrets"]:
+                require_own_secrets(own)
             if unmounted := ", ".join(values(output, "unmounted")):
                 raise Refusal(f"{unmounted} on {host} is used for cluster data but is not mounted", mounts.REMEDY)
             # The other hosts' firewalls do not allow connections from a new host yet.
@@ -143,6 +148,23 @@ class ActionModule(ActionBase):
             if port := peer.probe_port:
                 probes.append(PROBE.format(shlex.quote(f": </dev/tcp/{peer.address}/{port}"), shlex.quote(peer.name)))
         return sorted(values(self._shell_output(" ".join([*probes, "wait"])), "silent"))
+
+
+def require_own_secrets(own):
+    """Raise Refusal if the internal CA has also issued host certificates for another cluster, which still needs the secrets."""
+    # Imported lazily, because every playbook runs this action and the cryptography package is slow to load.
+    from ..plugin_utils.tls.certificates import read_organizations  # noqa: PLC0415
+
+    clusters = set()
+    for path in Path(str(own["tls_folder"])).glob("hosts/*/*.pem") if own["tls_provider"] == "internal" else ():
+        # A damaged certificate is of no use to any cluster.
+        with contextlib.suppress(ValueError):
+            clusters |= read_organizations(path.read_bytes())
+    if others := ", ".join(sorted(clusters - {str(own["cluster_name"])[:COMMON_NAME_LIMIT]})):
+        raise Refusal(
+            f"{own['tls_folder']} is also used by the cluster {others}",
+            "Omit destroy_secrets. If that cluster no longer needs the secrets, delete the directory manually",
+        )
 
 
 def values(output, key):

@@ -54,6 +54,11 @@ class Context:
         return list(self.config.get("addresses", ()))
 
     @property
+    def repository_locations(self) -> list[str]:
+        """Locations of the cluster's pgBackRest repositories in object stores."""
+        return list(self.config.get("repository_locations", ()))
+
+    @property
     def backup_dir(self) -> str:
         """Directory for file-based backups, or an empty string if this host stores none."""
         return self.config["backup_dir"]

@@ -6,7 +6,7 @@ The checks are:
 - passphrases: each passphrase is already deployed, or opens its destination. It replaces a deployed one only if that can be verified.
 - kit: each passphrase is deployed and opens its destination, which must be reachable.
 - owners: no other cluster is using a destination. An unreachable destination passes, so that an outage does not block site.yml.
-- deletion: no other cluster is using, or has backups in, a repository directory on this host.
+- deletion: no other cluster is using, or has backups in, a repository or backup directory on this host.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from ..findings import Finding
 from ..pgbackrest import access, catalog, heartbeat, reader
 from ..refusal import Refusal
 from . import context as contexts
-from . import offsite
+from . import manifest, offsite, store
 
 PGBACKREST_CONFIG = "/etc/pgbackrest.conf"
 ARGUMENTS: dict[str, Any] = {
@@ -45,6 +45,7 @@ def inspect(options: Options) -> list[Finding]:
     return [
         *(finding for entry in options["repositories"] for finding in _check_repository(entry, options)),
         *(finding for entry in options["offsite"] for finding in _check_target(entry, options)),
+        *(_check_backup_dir(options["cluster"]) if "deletion" in options["checks"] else ()),
     ]
 
 
@@ -89,6 +90,15 @@ def _check_other_stanzas(entry: access.Entry, stanza: str) -> Iterator[Finding]:
             found = f"{entry['path']} also contains backups of {', '.join(others)}"
             remedy = f"Omit destroy_repositories, and delete the {stanza} directories under {entry['path']} manually."
             yield Finding("backup_destination_shared", "critical", entry["name"], found, "one cluster", remedy)
+
+
+def _check_backup_dir(cluster: str) -> Iterator[Finding]:
+    directory = contexts.load(contexts.CONFIG).backup_dir if os.path.exists(contexts.CONFIG) else ""
+    backups = (found for engine in manifest.ENGINES for found in store.read(directory, engine))
+    if directory and (others := sorted({found.manifest.cluster for found in backups if found.manifest} - {cluster})):
+        found = f"{directory} also contains backups of {', '.join(others)}"
+        remedy = f"Omit destroy_repositories, and delete the backups of {cluster} manually."
+        yield Finding("backup_destination_shared", "critical", "backup_dir", found, "one cluster", remedy)
 
 
 def _check_target(entry: Options, options: Options) -> Iterator[Finding]:

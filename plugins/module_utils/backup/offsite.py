@@ -232,7 +232,7 @@ def require_own(context: Context, target: Target, *, take_over: bool = False) ->
 
     A copy of the inventory has the same name and secrets, so the owner must also share an address with this cluster, or have been
     recorded by this host. Replacing some hosts, or renumbering all of them, therefore keeps the ownership.
-    With take_over, the name suffices.
+    take_over states that the owner's heartbeats have stopped. That counts only if the owner wrote them to a repository of this cluster.
     """
     location = target.base.partition(":")[2]
     if OWNER not in list_root(target):
@@ -247,7 +247,8 @@ def require_own(context: Context, target: Target, *, take_over: bool = False) ->
     try:
         owner = json.loads(text)
         shares_host = owner["host_id"] in _host_ids(context) or set(owner["addresses"]) & set(context.addresses)
-        if not (owner["cluster"] == context.cluster and (shares_host or take_over)):
+        is_gone = take_over and set(owner["repositories"]) & set(context.repository_locations)
+        if not (owner["cluster"] == context.cluster and (shares_host or is_gone)):
             addresses = ", ".join(owner["addresses"])
             raise Refusal(f"{location} is used by another cluster, {owner['cluster']} at {addresses}", remedy)
     except (ValueError, LookupError, TypeError) as error:
@@ -267,6 +268,7 @@ def claim(context: Context, target: Target, *, take_over: bool = False) -> bool:
         make_folders(context.state_dir)
         replace_file(os.path.join(context.state_dir, f"host-id-{secrets.token_hex(8)}"), "", mode=0o644)
     owner = {"cluster": context.cluster, "addresses": context.addresses, "host_id": _host_ids(context)[0]}
+    owner["repositories"] = context.repository_locations
     if owner != recorded:
         target.rclone("rcat", f"{target.base}/{OWNER}", given=json.dumps(owner), seconds=LIST_SECONDS)
     return owner != recorded

@@ -195,6 +195,11 @@ def plan(cluster: Cluster, host: Host) -> Plan:
     settings = {
         "cluster": host["cluster_name"],
         "addresses": cluster.data_addresses(host),
+        "repository_locations": [
+            "/".join(str(entry[key]) for key in ("endpoint", "account", "bucket", "container", "path") if key in entry)
+            for entry in repositories(host)
+            if entry["type"] not in LOCAL_TYPES
+        ],
         "user": common["user"],
         "backup_dir": host["backup_dir"] if stores_files else "",
         "state_dir": STATE_DIR,

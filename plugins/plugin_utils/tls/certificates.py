@@ -107,6 +107,12 @@ def ends_of(pem: bytes) -> list[datetime.datetime]:
     return [certificate.not_valid_after_utc for certificate in x509.load_pem_x509_certificates(pem)]
 
 
+def read_organizations(pem: bytes) -> set[str]:
+    """Return the organizations in the subject of a PEM file's first certificate. Raises ValueError."""
+    subject = x509.load_pem_x509_certificates(pem)[0].subject
+    return {str(attribute.value) for attribute in subject.get_attributes_for_oid(NameOID.ORGANIZATION_NAME)}
+
+
 def parse_authority(certificates: bytes, key: bytes | None) -> Authority:
     """Parse PEM-encoded CA certificates and an optional key. Raises Refusal."""
     try:

@@ -142,16 +142,16 @@ def fetch_valkey(host: Context, _options: argparse.Namespace) -> object:
 
 def claim(host: Context, options: argparse.Namespace) -> object:
     """Record this cluster as the owner of its off-site targets. An unreachable target is claimed by the next upload."""
-    changed, unreachable = False, []
+    changed, unclaimed = False, []
     for target in offsite.targets(host):
         try:
             changed |= offsite.claim(host, target, take_over=options.take_over)
         except Refusal as error:
-            # rclone's own errors have no remedy. An outage must not block a deployment or a recovery.
-            if error.remedy:
+            # rclone's own errors have no remedy. An outage must not block a deployment, and nothing must block a recovery.
+            if error.remedy and not options.take_over:
                 raise
-            unreachable.append(str(error))
-    return {"changed": changed, "unreachable": unreachable}
+            unclaimed.append(f"Nothing can be uploaded to {target.name} yet: {error}")
+    return {"changed": changed, "task_warnings": unclaimed}
 
 
 def restore_logical(host: Context, options: argparse.Namespace) -> object:

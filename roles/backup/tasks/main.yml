@@ -12,7 +12,7 @@
         programs: "{{ cluster_plan.backup.programs }}"
       register: __backup_installed
 
-    # Only disaster_recovery.yml pauses the jobs, and it has verified that the previous owner is gone.
+    # Only disaster_recovery.yml pauses the jobs, and it has verified that no other primary writes to the repositories.
     - name: Claim the off-site targets
       holdfast.persistence._backup_command:
         arguments: "{{ ['claim', '--take-over'] if __backup_paused | default(false) else ['claim'] }}"

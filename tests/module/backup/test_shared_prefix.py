@@ -32,6 +32,7 @@ def host(root: Path, name: str, cluster: str = "lab", addresses: Sequence[str] =
     """Return a backup host with its own directories. All hosts have the same bucket and prefix."""
     target = {"name": "far", "type": "s3", "bucket": str(root / "bucket"), "prefix": "shared", "retention": RETENTION}
     config = {"cluster": cluster, "addresses": addresses or [f"{name}.example"], "retention": RETENTION}
+    config |= {"repository_locations": ["s3.example/wal/lab"]}
     config |= {"backup_dir": str(root / name), "state_dir": str(root / name / "state")}
     return Context({**config, "offsite": [{**target, **(secret or {"digest_key": "ours"})}]})
 
@@ -105,6 +106,27 @@ def test_ownership_survives_replacement_renumbering_and_recovery(tmp_path: Path)
     for arguments in ({"name": "replaced"}, {"name": "other", "cluster": "staging", "take_over": True}):
         with pytest.raises(Refusal, match="lab at elsewhere"):
             claim(**arguments)
+
+
+@pytest.mark.parametrize("locations", [[], ["s3.example/copy/lab"]], ids=["local disk", "other bucket"])
+def test_recovery_from_a_copy_of_the_repository_does_not_take_over(tmp_path: Path, locations: list[str]) -> None:
+    production = host(tmp_path, "first")
+    offsite.claim(production, offsite.targets(production)[0])
+    rehearsal = Context({**host(tmp_path, "second").config, "repository_locations": locations})
+    with pytest.raises(Refusal, match=r"lab at first\.example"):
+        offsite.claim(rehearsal, offsite.targets(rehearsal)[0], take_over=True)
+
+
+def test_backup_directory_of_two_clusters_is_not_deleted(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    destinations = importlib.import_module(offsite.__name__.replace("offsite", "destinations"))
+    ours = host(tmp_path, "disk")
+    monkeypatch.setattr(contexts, "CONFIG", str(tmp_path / "backup.json"))
+    Path(contexts.CONFIG).write_text(json.dumps(ours.config))
+    options = {"checks": ["deletion"], "cluster": "lab", "repositories": [], "offsite": []}
+    dump(ours, 1)
+    assert destinations.inspect(options) == []
+    dump(host(tmp_path, "disk", "staging"), 2)
+    assert "also contains backups of staging" in str(destinations.inspect(options))
 
 
 @pytest.mark.parametrize("kind", ["crypt_password", pytest.param("digest_key", marks=pytest.mark.full)])

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import datetime
 import socket
 import subprocess
 from collections.abc import Iterator
@@ -15,13 +16,14 @@ import pytest
 from ansible.errors import AnsibleActionFail
 from ansible.parsing.dataloader import DataLoader
 from ansible_collections.holdfast.persistence.plugins.action._identify import ActionModule
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls import certificates
 
 HOST = "127.0.0.3"
 PRODUCTION = ["127.0.0.1", "127.0.0.2", "127.0.0.4"]
 STAGING = ["127.0.1.1", "127.0.1.2", "127.0.1.4"]
 
 
-def identify(root: Path, playbook: str, others: list[str]) -> dict[str, Any]:
+def identify(root: Path, playbook: str, others: list[str], **variables: Any) -> dict[str, Any]:
     """Run the action for HOST with a real shell. root replaces /etc, and comes first in PATH."""
 
     def execute(script: str) -> dict[str, Any]:
@@ -38,6 +40,8 @@ def identify(root: Path, playbook: str, others: list[str]) -> dict[str, Any]:
         "group_names": ["etcd"],
         "groups": {"all": [HOST, *others]},
         "hostvars": SimpleNamespace(raw_get=lambda name: {"cluster_address": name}),
+        "__options": {"destroy_secrets": False},
+        **variables,
     }
     with mock.patch.object(action, "_low_level_execute_command", execute):
         return dict(action.run(task_vars=task_vars))
@@ -88,3 +92,19 @@ def test_services_of_an_unconfigured_host_are_not_deleted(tmp_path: Path, playbo
     assert identify(tmp_path, "adopt", [])["cluster"] == ""
     systemctl.write_text("#!/bin/sh\n")
     assert identify(tmp_path, playbook, [])["cluster"] == ""
+
+
+@pytest.mark.usefixtures("peer")
+def test_secrets_of_two_clusters_are_not_deleted(tmp_path: Path) -> None:
+    def issue(cluster: str, host: str) -> None:
+        key, now = certificates.make_key(), datetime.datetime.now(datetime.UTC)
+        path = tmp_path / f"tls/hosts/{host}/etcd.pem"
+        path.parent.mkdir(parents=True)
+        path.write_bytes(certificates.certificate_pem([certificates.make_authority(cluster, key, now, 1)]))
+
+    variables = {"__options": {"destroy_secrets": True}, "tls_provider": "internal", "tls_folder": f"{tmp_path}/tls"}
+    issue("orders", "db1")
+    assert identify(tmp_path, "destroy", PRODUCTION, **variables)["cluster"] == "orders"
+    issue("billing", "db2")
+    with pytest.raises(AnsibleActionFail, match="also used by the cluster billing"):
+        identify(tmp_path, "destroy", PRODUCTION, **variables)
