@@ -114,6 +114,9 @@ def plan(cluster: Cluster, host: Host) -> Plan:
     passwords = user_passwords(host)
     common = {
         "connection": connection(host),
+        "connect_params": {"options": session_options()},
+        # systemd would interpret the backslash that escapes the space in the isolation level.
+        "exporter_options": session_options(**MONITOR_SETTINGS, default_transaction_isolation=None),
         "urls": cluster.urls(host, "postgresql", "patroni"),
         "declared_passwords": passwords,
         "absent_users": list(host.declared.absent),
@@ -485,9 +488,6 @@ def _objects(cluster: Cluster, host: Host) -> Plan:
         "role_settings": role_settings,
         "setting_names": [[one.database, one.role, one.name] for one in defaults.requested(databases, role_settings)],
         "locked_users": [user["name"] for user in users if "NOLOGIN" in map(str.upper, user.get("flags") or ())],
-        "connect_params": {"options": session_options()},
-        # systemd would interpret the backslash that escapes the space in the isolation level.
-        "exporter_options": session_options(**MONITOR_SETTINGS, default_transaction_isolation=None),
         "pools": {
             "hosts": {
                 name: one

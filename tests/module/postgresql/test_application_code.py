@@ -26,7 +26,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.up
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.server import Server
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 from harness.callers import RECORDER, SHADOWS, TABLE, callers
-from postgresql.conftest import USER, Database
+from postgresql.conftest import PASSWORD, USER, Authority, Database
 from run_module import fail_module, run_module
 
 LIMITED = {"limited"}
@@ -45,6 +45,7 @@ class Shop:
     """The database `shop`, which belongs to `app`."""
 
     server: Database
+    authority: Authority
     offset: int = 0
 
     def define(self, sql: str, database: str = "shop") -> None:
@@ -80,9 +81,9 @@ def shop(cluster, monkeypatch) -> Iterator[Shop]:
     monkeypatch.setattr(host, "_AS_USER", ())
     run = instance.run_program
     monkeypatch.setattr(instance, "run_program", lambda command, user, **options: run(command, **options))
-    server.query("CREATE ROLE app LOGIN CREATEDB; CREATE ROLE restorer LOGIN SUPERUSER")
+    server.query(f"CREATE ROLE app LOGIN CREATEDB; CREATE ROLE restorer LOGIN SUPERUSER PASSWORD '{PASSWORD}'")
     server.query("CREATE DATABASE shop OWNER app")
-    found = Shop(server)
+    found = Shop(server, cluster.authority)
     found.define(RECORDER + SHADOWS + TABLE)
     found.define("".join(f"ALTER DATABASE shop SET {name} = {value};" for name, value in SETTINGS.items()))
     yield found
@@ -125,23 +126,22 @@ def restore(shop: Shop, *dump_options: str, **options: Any) -> None:
     shutil.rmtree(folder, ignore_errors=True)
     target = f"host={shop.server.folder} port={shop.server.port} user=postgres dbname=shop"
     shop.server.programs.run("pg_dump", "--format=directory", f"--file={folder}", *dump_options, target)
-    unused = dict.fromkeys(("password", "ca_cert", "client_cert"), "")
-    context = Context({"postgresql": {"bin_dir": shop.bin_dir, "port": shop.server.port, "user": "postgres", **unused}})
-    server = load.Server(context, str(shop.server.folder), "unused")
+    files = {"ca_cert": str(shop.authority.ca), "client_cert": str(shop.authority.pem)}
+    postgresql = {"bin_dir": shop.bin_dir, "port": shop.server.port, "user": "dumper", **files}
+    server = load.Server(Context({"postgresql": postgresql}), "127.0.0.1", PASSWORD)
     properties = logical.read_properties(server.query, "shop")
     load.load(server, DesiredState("logical", "shop", **options), str(folder), properties, check=False)
 
 
 def test_restored_rows_are_checked_as_their_owner(shop: Shop) -> None:
     restore(shop, into="copy")
-    assert shop.callers()["check"] == LIMITED
-    assert "shadow" not in shop.callers()
+    assert shop.callers() == {"check": LIMITED, "index": LIMITED}
     assert shop.server.query("SELECT email FROM customers", "copy") == "private@example.net"
 
 
 def test_restored_table_is_checked_as_its_owner(shop: Shop) -> None:
     restore(shop, tables=("public.customers",), replace=True)
-    assert shop.callers()["check"] == LIMITED
+    assert shop.callers() == {"check": LIMITED, "index": LIMITED}
     assert (
         shop.server.query("SELECT count(*) FROM pg_tables WHERE tablename = 'customers' AND tableowner = 'app'", "shop")
         == 2
