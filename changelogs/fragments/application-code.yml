@@ -13,3 +13,7 @@ breaking_changes:
   - >-
     ``clone_sql`` runs with the privileges of the database's owner unless the entry has a ``role``. Probes run read-only and without superuser
     privileges. The user name ``holdfast_limited`` is reserved.
+bugfixes:
+  - >-
+    A major upgrade no longer keeps clients locked out if the initial statistics cannot be collected. On PostgreSQL 16, it also analyzes
+    indexes whose functions depend on the ``search_path``.

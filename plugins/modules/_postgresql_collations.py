@@ -50,6 +50,7 @@ changes:
 
 from ansible.module_utils.basic import AnsibleModule
 
+from ..module_utils.postgresql.limited import set_owner_path
 from ..module_utils.postgresql.objects import Change
 from ..module_utils.postgresql.reader import find_driver, one_line
 from ..module_utils.postgresql.session import DATABASES, LOGIN, Session, connect
@@ -70,7 +71,9 @@ def rebuild(module: AnsibleModule, session: Session, database: str) -> None:
         (index,) = session.inspect(INDEX, name)
         how = "" if index["exclusion"] else "CONCURRENTLY"
         verb, command = ("drop", "DROP") if index["leftover"] else ("rebuild", "REINDEX")
+        session.query(set_owner_path(name))
         session.apply([Change(f"{verb} {name} in {database}", f"{command} INDEX {how} {name}")])
+        session.query("RESET search_path")
     if partitioned := [item["name"] for item in outdated if item["kind"] == "partitions"]:
         module.warn(
             f"{', '.join(partitioned)} in {database} are range-partitioned on text columns, and the sort order may have changed."

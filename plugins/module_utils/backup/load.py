@@ -160,7 +160,7 @@ def _filled(server: Server, desired: DesiredState, dump: Dump, into: str) -> Ite
             raise Refusal(
                 f"The dump contains {len(dump.toc.tables)} tables, but only {found} were restored. {into} was not changed"
             )
-        server.do("ANALYZE", name)
+        server.query(limited.ANALYZE, name)
         for statement in property_statements(name, dump.properties):
             server.do(statement)
         yield name

@@ -27,9 +27,9 @@ SELECT pg_catalog.format('ROLLBACK PREPARED %L', gid) FROM pg_catalog.pg_prepare
 WHERE database = pg_catalog.current_database() \\gexec"""
 # The statistics contain samples of the unmasked values. ANALYZE alone keeps those of a table that has been emptied, and DELETE leaves
 # them in the files of the catalogs and their TOAST tables, from where full-page writes copy them to the WAL.
-RENEW_STATISTICS = """
+RENEW_STATISTICS = f"""
 SET allow_system_table_mods = on; TRUNCATE pg_catalog.pg_statistic, pg_catalog.pg_statistic_ext_data; RESET allow_system_table_mods;
-ANALYZE"""
+{limited.ANALYZE}"""
 # Files in the data directory that can quote unmasked values: the query texts of pg_stat_statements, and the source's server logs.
 UNMASKED_FILES = ("pg_stat/pg_stat_statements.stat", "pg_stat_tmp/pgss_query_texts.stat", "log/**")
 EXTENSIONS = """

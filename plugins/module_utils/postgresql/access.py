@@ -87,6 +87,8 @@ def _grants(access: Mapping[str, Any], schema: str, owner: str) -> Iterator[str]
 
 def _tables(schema: str, owner: str, sql: str) -> str:
     """Return a DO block that creates the tables as their owner, unless the schema already contains tables."""
+    # With row_security off, the owner could not fill a table whose policies apply to it.
+    sql = f"SET LOCAL row_security = on; {sql}"
     body = f"""BEGIN
         IF NOT EXISTS (SELECT FROM pg_catalog.pg_tables WHERE schemaname = {literal(schema)}) THEN
           {limited.restricted(sql, literal(owner), identifier(schema))}

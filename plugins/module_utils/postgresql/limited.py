@@ -25,11 +25,20 @@ READ = ("SELECT",)
 WRITE = ("SELECT", "INSERT", "UPDATE", "DELETE", "TRUNCATE")
 _RELATIONS = "pg_class c JOIN pg_namespace n ON n.oid = relnamespace AND nspname !~ '^(pg_|information_schema$)'"
 _DATABASE = "pg_database d WHERE datname = current_database()"
-# The path that a session would have if the collection did not override it.
+# The path that a session of the role with the OID {role} would have if the collection did not override it. The OID 0 means no role.
 _SEARCH_PATH = f"""coalesce(
   (SELECT substr(entry, length('search_path=') + 1) FROM pg_db_role_setting, unnest(setconfig) entry, {_DATABASE}
-   AND setdatabase = d.oid AND setrole = 0 AND entry ^@ 'search_path='),
+   AND setdatabase IN (0, d.oid) AND setrole IN (0, {{role}}) AND entry ^@ 'search_path=' ORDER BY setrole DESC, setdatabase DESC LIMIT 1),
   (SELECT setting FROM pg_file_settings WHERE name = 'search_path' AND applied), '"$user", public')"""
+# Maintenance commands run a relation's code as its owner, but before PostgreSQL 17 with the session's search_path, on which that code may
+# depend. This gives the statement that sets the path for pg_class `c`. A superuser's relation keeps the restricted path.
+_SET_OWNER_PATH = f"""format('SELECT FROM set_config(''search_path'', %L, false)',
+  CASE WHEN (SELECT rolsuper FROM pg_roles WHERE oid = c.relowner) THEN current_setting('search_path')
+  ELSE {_SEARCH_PATH.format(role="c.relowner")} END)"""
+# A psql script that analyzes every table with its owner's search_path. ANALYZE reaches partitions through their parent.
+ANALYZE = f"""
+SELECT {_SET_OWNER_PATH}, format('ANALYZE %s.%I', relnamespace::regnamespace, relname), 'RESET search_path'
+FROM pg_class c WHERE relkind IN ('r', 'm', 'p') AND NOT relispartition AND relpersistence <> 't' \\gexec"""
 # The roles to drop, with the role that each belongs to and the databases that refer to it.
 _LEFTOVERS = f"""
 SELECT coalesce(json_agg(json_build_array(rolname,
@@ -81,6 +90,15 @@ def unique_name() -> str:
     return f"{LIMITED}_{secrets.token_hex(6)}"
 
 
+def set_owner_path(relation: str) -> str:
+    """Return a statement that prepares a session for one REINDEX or REFRESH of a relation, whose name is quoted and qualified.
+
+    Afterward, the session must reset its search_path before it runs any other query.
+    """
+    body = f"BEGIN EXECUTE (SELECT {_SET_OWNER_PATH} FROM pg_class c WHERE oid = {literal(relation)}::regclass); END"
+    return f"DO {literal(body)}"
+
+
 def _creation(name: str, scope: Scope, then: str) -> str:
     """Return a statement that creates a temporary role and runs the PL/pgSQL in `then`, unless the scope has no application role."""
     # Writing to an extension's tables could schedule a job for a superuser.
@@ -115,7 +133,7 @@ def read_only(sql: str, relations: str = "") -> str:
     through the database's search_path if `relations` (see Scope) is empty.
     """
     name = unique_name()
-    path = "current_setting('search_path')" if relations else _SEARCH_PATH
+    path = "current_setting('search_path')" if relations else _SEARCH_PATH.format(role=0)
     return f"""BEGIN;
 SET LOCAL session_replication_role = replica;
 CREATE FUNCTION pg_temp.run(statements text, path text) RETURNS text LANGUAGE plpgsql SECURITY DEFINER

@@ -7,7 +7,8 @@ import os
 import shutil
 from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import Any
+from types import SimpleNamespace
+from typing import Any, cast
 
 import psycopg
 import pytest
@@ -22,7 +23,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.backup.select
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import host
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.clone import Clone
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade import after, queries
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.logical import comparing
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.logical import comparing, copying
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.server import Server
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 from harness.callers import RECORDER, SHADOWS, TABLE, callers
@@ -229,3 +230,93 @@ def test_upgrade_inspects_and_compares_without_running_code_as_the_superuser(sho
 def test_database_name_is_not_a_connection_string(shop: Shop, old: Server) -> None:
     shop.server.query('CREATE DATABASE "dbname=postgres" OWNER app')
     assert old.ask("SELECT current_database()", "dbname=postgres") == "dbname=postgres"
+
+
+# The function finds record_caller only through the search_path. The server logs each call as `unqualified`.
+UNQUALIFIED = """
+CREATE FUNCTION public.normalized(text) RETURNS text LANGUAGE plpgsql IMMUTABLE
+  AS $$ BEGIN PERFORM record_caller('unqualified'); RETURN lower($1); END $$;
+CREATE TABLE public.names AS SELECT 'Ada' AS name;
+"""
+INDEXED = f"{UNQUALIFIED} CREATE INDEX names_index ON public.names (public.normalized(name));"
+HAS_STATISTICS = "SELECT EXISTS (SELECT FROM pg_stats WHERE tablename = 'names_index')"
+
+
+@pytest.fixture
+def before_17(shop: Shop) -> None:
+    if int(shop.server.query("SHOW server_version_num")) >= 170000:
+        pytest.skip("PostgreSQL 17 restricts the search_path of maintenance commands")
+
+
+@pytest.mark.usefixtures("before_17")
+@pytest.mark.parametrize("has_role_setting", [False, True])
+def test_clone_analyzes_an_index_with_unqualified_calls(shop: Shop, has_role_setting: bool) -> None:
+    moved = "ALTER DATABASE shop SET search_path = ''; ALTER ROLE app SET search_path = public"
+    shop.define(INDEXED + (moved if has_role_setting else ""))
+    clone(shop, "SELECT")
+    assert shop.callers() == {"index": LIMITED, "unqualified": LIMITED}
+    assert shop.server.query(HAS_STATISTICS, "shop")
+
+
+def test_clone_analyzes_a_superusers_table_without_the_applications_functions(shop: Shop, old: Server) -> None:
+    old.ask(
+        """CREATE FUNCTION public.tagged(int) RETURNS text LANGUAGE plpgsql IMMUTABLE AS 'BEGIN RETURN current_database(); END';
+        CREATE TABLE public.others AS SELECT 1 AS id; CREATE INDEX ON public.others (public.tagged(id))""",
+        "shop",
+    )
+    clone(shop, "SELECT")
+    assert shop.callers() == {"index": LIMITED}
+
+
+@pytest.mark.usefixtures("before_17")
+def test_restore_analyzes_an_expression_with_unqualified_calls(shop: Shop) -> None:
+    shop.define(f"{UNQUALIFIED} CREATE STATISTICS public.lowered ON public.normalized(name) FROM public.names")
+    restore(shop, into="copy")
+    assert shop.callers()["unqualified"] == LIMITED
+
+
+@pytest.mark.usefixtures("before_17")
+@pytest.mark.parametrize("step", ["reindex", "statistics"])
+def test_upgrade_maintains_an_index_with_unqualified_calls(shop: Shop, old: Server, step: str) -> None:
+    shop.define(INDEXED)
+    if step == "reindex":
+        after.sort_anew(old, [{"name": "public.names_index", "database": "shop"}], 1)
+    else:
+        after.statistics(old, 1)
+        assert shop.server.query(HAS_STATISTICS, "shop")
+    assert shop.callers()["unqualified"] == LIMITED
+
+
+def test_failed_initial_statistics_do_not_extend_the_downtime(shop: Shop, old: Server) -> None:
+    shop.define(INDEXED)
+    assert not after.first_statistics(old, 1, 60)
+
+
+@pytest.mark.usefixtures("before_17")
+def test_collation_change_rebuilds_an_index_with_unqualified_calls(shop: Shop, old: Server) -> None:
+    collation = "CREATE COLLATION public.outdated (provider = icu, locale = 'und', version = '1');"
+    shop.define(f"{UNQUALIFIED} {collation} CREATE INDEX ON public.names (public.normalized(name) COLLATE outdated)")
+    login = {"login_unix_socket": str(shop.server.folder), "login_port": shop.server.port}
+    assert "rebuild public.names_normalized_idx in shop" in run_module("_postgresql_collations", login)["changes"]
+    assert shop.callers() == {"unqualified": LIMITED}
+
+
+SECURED = """
+CREATE TABLE secured (id int); CREATE POLICY positive ON secured USING (id > 0);
+ALTER TABLE secured ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY; INSERT INTO secured VALUES (1);
+"""
+
+
+@pytest.mark.usefixtures("before_17")
+@pytest.mark.parametrize("query", ["SELECT normalized(name) FROM names", "TABLE secured"])
+def test_upgrade_refreshes_a_view_as_its_owner_would(shop: Shop, old: Server, query: str) -> None:
+    shop.define(f"{UNQUALIFIED} {SECURED} CREATE MATERIALIZED VIEW summary AS {query} WITH NO DATA")
+    source = SimpleNamespace(read=lambda *_: {"views": ["public.summary"]})
+    copying.Copying._fill_views(cast("Any", SimpleNamespace(_old=source, _new=old)), "shop")
+    assert shop.server.query("SELECT count(*) FROM summary", "shop") == 1
+    assert "superuser" not in shop.callers().get("unqualified", ())
+
+
+def test_schema_file_can_fill_a_table_with_row_security(shop: Shop) -> None:
+    shop.declare(sql=SECURED, access=[{"schema": "sales", "sql": "file"}])
+    assert shop.server.query("SELECT count(*) FROM sales.secured", "shop") == 1

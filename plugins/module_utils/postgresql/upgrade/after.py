@@ -7,19 +7,26 @@ from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-from ...progress.command import TooLong
+from ...refusal import Refusal
+from .. import limited
 from ..sql import identifier
 from . import queries
 from .server import Server
 
 # First version in which pg_upgrade preserves column statistics.
 CARRIES_STATISTICS = 18
+# First version in which maintenance commands ignore the search_path of the session.
+RESTRICTS_SEARCH_PATH = 17
 
 
 def sort_anew(server: Server, moved: Sequence[Mapping[str, Any]], jobs: int) -> None:
     """Rebuild indexes whose sort order may have changed, then refresh collation versions in every database. Raises Refusal."""
+
+    def reindex(item: Mapping[str, Any]) -> None:
+        server.ask(f"{limited.set_owner_path(item['name'])}; REINDEX INDEX {item['name']}", item["database"])
+
     with ThreadPoolExecutor(max_workers=max(1, jobs)) as workers:
-        for _done in workers.map(lambda item: server.ask(f"REINDEX INDEX {item['name']}", item["database"]), moved):
+        for _done in workers.map(reindex, moved):
             pass
     for database in server.read(queries.DATABASES):
         stale = server.read(queries.STALE, database)
@@ -30,12 +37,15 @@ def sort_anew(server: Server, moved: Sequence[Mapping[str, Any]], jobs: int) -> 
 
 
 def first_statistics(server: Server, jobs: int, seconds: float) -> bool:
-    """Collect minimal statistics so that early queries get usable plans. Return False on timeout."""
+    """Collect minimal statistics so that early queries get usable plans. Return False on timeout or error.
+
+    Clients are still locked out, so errors are left for `statistics` to report.
+    """
     if server.version >= CARRIES_STATISTICS or not seconds:
         return True
     try:
         _vacuumdb(server, jobs, "--analyze-only", seconds=seconds, default_statistics_target="1")
-    except TooLong:
+    except Refusal:
         return False
     return True
 
@@ -43,7 +53,15 @@ def first_statistics(server: Server, jobs: int, seconds: float) -> bool:
 def statistics(server: Server, jobs: int, *, carried: bool = True) -> None:
     """Collect the statistics pg_upgrade does not preserve, or all statistics if carried is false. Raises Refusal."""
     missing = ["--missing-stats-only"] if carried and server.version >= CARRIES_STATISTICS else []
-    _vacuumdb(server, jobs, "--analyze-only", *missing)
+    try:
+        _vacuumdb(server, jobs, "--analyze-only", *missing)
+    except Refusal:
+        if server.version >= RESTRICTS_SEARCH_PATH:
+            raise
+        # vacuumdb always clears the search_path, which an index expression may need. Any other error occurs again.
+        for database in server.read(queries.DATABASES):
+            server.ask(limited.ANALYZE, database)
+        return
     for database in server.read(queries.DATABASES):
         for name in server.read(queries.PARENTS, database):
             server.ask(f"ANALYZE {name}", database)

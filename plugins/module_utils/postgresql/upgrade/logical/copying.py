@@ -13,6 +13,7 @@ from typing import Any
 from ....progress.note import Note
 from ....progress.work import BYTES
 from ....refusal import Refusal
+from ...limited import set_owner_path
 from ...sql import identifier, literal
 from .. import after, steps
 from .. import queries as of_server
@@ -171,7 +172,9 @@ class Copying:
             errors = []
             for name in left:
                 try:
-                    self._new.ask(f"REFRESH MATERIALIZED VIEW {name}", database)
+                    # The query runs as the view's owner, and must return the rows that the owner's policies allow.
+                    refresh = f"{set_owner_path(name)}; REFRESH MATERIALIZED VIEW {name}"
+                    self._new.ask(refresh, database, row_security="on")
                 except Refusal as error:
                     errors.append(str(error))
             if len(errors) == len(left):
