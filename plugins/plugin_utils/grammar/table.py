@@ -220,7 +220,7 @@ OPTIONS: dict[str, Syntax] = {
     # These are only opened, and never passed to a shell.
     **dict.fromkeys(_CONTROLLER_PATHS, g.LINE),
     **dict.fromkeys(("remove_node_host", "replace_node_host", "switchover_candidate"), g.LINE),
-    **dict.fromkeys(("clone_sql", "restore_probes", "upgrade_probes"), _QUERIES),
+    **dict.fromkeys(("restore_probes", "upgrade_probes"), _QUERIES),
     **{
         f"kubernetes_{one}_{size}": g.QUANTITY
         for one in ("postgresql", "valkey")
@@ -239,6 +239,7 @@ OPTIONS: dict[str, Syntax] = {
     "akka_export_recipients": [g.RECIPIENT],
     "akka_import_archive": g.WORD,
     "clone_source": {**_REPOSITORY, "cluster_name": g.CLUSTER},
+    "clone_sql": [{**_QUERIES[0], "role": optional(g.IDENTIFIER)}],
     "endpoints_applications": [g.LINE],
     "endpoints_path": replace(g.TOKEN, secret=False),
     "events_export_archive": g.ARCHIVE,
