@@ -3,13 +3,15 @@
 breaking_changes:
   - >-
     preflight - the new ``invalid_text`` rule rejects host names, variables and secret files that do not match their grammar, such as a
-    password that ends with a line break or a Valkey user name that contains a space. Playbooks validate their own variables in the same way.
+    password that ends with a line break or a Valkey user name that contains a space. Playbooks validate their own variables in the same way,
+    and the role variables that they write.
   - etcd - values in ``etcd_extra_environment`` are quoted for systemd.
 bugfixes:
   - >-
     valkey - the replication password, the zone and settings may contain spaces, and ACL rules may span several lines.
     A replication password that differs only in case is applied.
   - pgbackrest - hosts with names longer than 53 characters are authorized, and booleans in options are written as ``y`` and ``n``.
+  - preflight - rejects dots in the name of an S3 bucket if the installed pgBackRest would.
   - backup - off-site uploads no longer fail if ``rate`` has a unit, such as ``5M``.
   - pgbouncer - ``pgbouncer_databases[].database`` may contain an apostrophe.
   - patroni, monitoring - values may contain characters beyond U+FFFF, such as emoji.

@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import gc
 import importlib
 import os
@@ -25,13 +26,27 @@ from ..plugin_utils import templates
 from ..plugin_utils.arguments import documented
 from ..plugin_utils.contract import hosts as policies
 from ..plugin_utils.contract import model, names, usage, values
+from ..plugin_utils.grammar.matching import find_violations
 from ..plugin_utils.model import definitions
-from ..plugin_utils.preflight import typed, variables
+from ..plugin_utils.model.cluster import VariableError
+from ..plugin_utils.model.variables import of_inventory_host
+from ..plugin_utils.preflight import text, typed, variables
+from ..plugin_utils.preflight.model import KNOWN_GROUPS
 
 DISPLAY = Display()
 COLLECTION = Path(os.path.realpath(__file__)).parents[2]
 NAMESPACE = "holdfast.persistence."
 DEPRECATED = ("site_all_tiers", "site_all_tiers_after")
+# The playbooks that write role variables to files or servers without a preflight, with the prefixes of those variables.
+# The others, such as switchover.yml, must work in an emergency whatever the inventory contains.
+WRITTEN_PREFIXES = {
+    **dict.fromkeys(
+        ("endpoints", "kubernetes", "remove_node", "rotate_certificates", "rotate_passwords", "update", "upgrade_postgresql"), ("",)
+    ),
+    "demote_cluster": ("patroni_",),
+    "restore_logical": ("patroni_users",),
+    "restore_postgresql": ("applications", "cluster_", "patroni_", "pgbackrest_"),
+}  # fmt: skip
 
 # Ansible imports this action in its main process at the start of every playbook, and forks a worker for each task and host.
 # A garbage collection in a worker would scan, and thereby copy, everything it has inherited (see gc.freeze in Python's documentation).
@@ -68,6 +83,7 @@ class ActionModule(ActionBase):
             *names.refusals(given, ran, contracts, roles, mine),
             *names.unknown_tags(tags, ran, contracts),
             *as_text(given, roles),
+            *find_invalid_text(playbook, self._loader, task_vars),
         ]
         chosen = {}
         for name, option in options.items():
@@ -163,6 +179,23 @@ def as_text(given, roles):
             if "{{" not in str(value):
                 option = declared[name]
                 yield from map(str, typed.faults(name, value, option, secret=variables.holds_secrets(option)))
+
+
+def find_invalid_text(playbook, loader, task_vars):
+    """Return an error message for each role variable that the playbook would write and that does not match its grammar."""
+    names = [name for name in text.SYNTAX if name.startswith(WRITTEN_PREFIXES.get(playbook, ()))]
+    hosts = {host for group in KNOWN_GROUPS for host in task_vars["groups"].get(group, ())} if names else ()
+    found = {}
+    for host in sorted(hosts):
+        own = of_inventory_host(loader, task_vars["hostvars"], host)
+        # The default of cluster_zone is the inventory's `zone`.
+        for name in (name for name in names if name in own.raw or name == "cluster_zone"):
+            # A value may depend on facts that have not been gathered yet.
+            with contextlib.suppress(VariableError):
+                if "invalid_text" not in str(own["preflight_skip_rules"]):
+                    for violation in find_violations(name, own[name], text.SYNTAX[name]):
+                        found.setdefault(violation, []).append(host)
+    return [f"{violation} [invalid_text on {', '.join(where)}]" for violation, where in found.items()]
 
 
 def called(contracts, arguments):

@@ -8,12 +8,13 @@ be interrupted between any two changes.
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
+from pathlib import PurePath
 from typing import Literal, NamedTuple
 
 from ...module_utils.refusal import Refusal
 from ..grammar.definitions import USER_PASSWORD
 from ..grammar.matching import find_violations
-from ..grammar.table import VARIABLES
+from ..grammar.table import VARIABLES, select_for_secret
 from ..preflight.variables import secret_fault
 
 
@@ -64,7 +65,8 @@ def weak_passwords(passwords: Mapping[str, object]) -> list[str]:
     """Describe each password that the preflight would reject, without showing it. Keys are variable names, paths or descriptions."""
     faults = {}
     for name, password in passwords.items():
-        grammar = VARIABLES.get(name, USER_PASSWORD)
+        is_file = name.endswith(".next")
+        grammar = select_for_secret(PurePath(name).stem) if is_file else VARIABLES.get(name, USER_PASSWORD)
         invalid = (f"{one.found}, expected {one.expected}" for one in find_violations(name, password, grammar))
         faults[name] = secret_fault(password, [name]) or next(invalid, "")
     return [f"{name}: found {fault}" for name, fault in faults.items() if fault]

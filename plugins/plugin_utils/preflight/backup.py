@@ -4,10 +4,13 @@
 from __future__ import annotations
 
 import ipaddress
+import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import partial
 from typing import Any
 from urllib.parse import urlsplit
 
+from ...module_utils.apt import versions
 from ...module_utils.backup import jobs, manifest, retention
 from ...module_utils.refusal import Refusal
 from ..grammar.definitions import ENDPOINT
@@ -22,13 +25,27 @@ _NEEDS = {
 }
 
 
-@rule("pgbackrest_repository", reads=("pgbackrest_repositories",))
+@rule("pgbackrest_repository", reads=("pgbackrest_repositories", "pgbackrest_options"))
 def repositories(inventory: Inventory) -> Iterator[Problem]:
     """Reject repositories with duplicate names, missing keys or a retention below 1."""
     for host in inventory.members("postgresql", "backup"):
         yield from _validate(
-            host, "pgbackrest_repositories", lambda entry: entry_faults(entry, inventory), rule="pgbackrest_repository"
+            host,
+            "pgbackrest_repositories",
+            partial(_check_repository, host, inventory),
+            rule="pgbackrest_repository",
         )
+
+
+def _check_repository(host: Host, inventory: Inventory, entry: Mapping[str, Any]) -> Iterator[_Fault]:
+    yield from entry_faults(entry, inventory)
+    # A wildcard certificate does not cover a bucket name with dots. Before 2.58, pgBackRest also rejects it in a path (src/config/load.c).
+    known = {**versions.of_components(host.probe.candidates), **host.probe.versions} if host.probe else {}
+    is_exempt = entry.get("uri_style") == "path" and versions.is_at_least(known.get("pgbackrest", "2.58"), "2.58")
+    sets_verification = re.search("verify-(tls|ssl)", f"{entry.get('options')} {host.value('pgbackrest_options')}")
+    if entry.get("type") == "s3" and "." in str(entry.get("bucket")) and not (is_exempt or sets_verification):
+        remedy = "Use another bucket, or set uri_style to path with pgBackRest 2.58 or later."
+        yield "bucket", repr(entry["bucket"]), "a name without dots, which pgBackRest rejects", remedy
 
 
 def _entries(host: Host, variable: str) -> Iterator[tuple[str, Mapping[str, Any]]]:
@@ -75,10 +92,6 @@ def entry_faults(entry: Mapping[str, Any], inventory: Inventory) -> Iterator[_Fa
         if number is None or number < 1:
             yield key, repr(entry[key]), "a positive integer", "Retain at least one backup."
     yield from _missing(entry, _NEEDS.get(str(kind), ()), f"for {kind} repositories")
-    # The bucket becomes part of a host name, which a wildcard certificate does not cover if it has dots (RFC 2818).
-    is_verified = entry.get("uri_style", "host") == "host" and "verify-tls" not in str(entry.get("options"))
-    if kind == "s3" and is_verified and "." in str(entry.get("bucket")):
-        yield "bucket", repr(entry["bucket"]), "a name without dots, which pgBackRest rejects", "Use another bucket."
     secret = ("key", "key_secret") if kind == "s3" else ("key",)
     if kind in _NEEDS and entry.get("key_type", "shared") in ("shared", "sas"):
         for key in secret:

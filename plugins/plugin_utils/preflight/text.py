@@ -14,7 +14,7 @@ from .model import Host, Inventory, Problem, rule
 
 # Inventories usually set the applications under this shorter name.
 _ALIAS = "applications"
-_SYNTAX = {**VARIABLES, _ALIAS: VARIABLES[APPLICATIONS]}
+SYNTAX = {**VARIABLES, _ALIAS: VARIABLES[APPLICATIONS]}
 
 
 @rule("invalid_text")
@@ -37,8 +37,8 @@ def check_text(inventory: Inventory) -> Iterator[Problem]:
 def _check_variables(host: Host) -> Iterator[Violation]:
     # The default of cluster_zone is the inventory's `zone`.
     found = {
-        name: list(find_violations(name, host.value(name), _SYNTAX[name]))
-        for name in sorted({*host.given, "cluster_zone"} & host.variables.keys() & _SYNTAX.keys())
+        name: list(find_violations(name, host.value(name), SYNTAX[name]))
+        for name in sorted({*host.given, "cluster_zone"} & host.variables.keys() & SYNTAX.keys())
     }
     # These lists include the entries derived from applications, which would repeat an application's error.
     repeated = LISTS if any(found.get(name) for name in (*SOURCES, _ALIAS)) else ()

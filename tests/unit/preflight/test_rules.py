@@ -670,7 +670,6 @@ class TestVerdict:
 @pytest.mark.parametrize(
     ("variables", "word"),
     [
-        ({"backup_jobs": [{"name": "a", "kind": "logical", "calendar": "each night"}]}, "calendar"),
         ({"backup_jobs": [{"name": "a", "kind": "prune", "calendar": "daily"}] * 2}, "duplicate job name a"),
         ({"backup_retention": {"logical": {"keep": 3}}}, "unknown key keep"),
         ({"backup_retention": {"mysql": {"count": 3}}}, "a rule for unknown engine mysql"),

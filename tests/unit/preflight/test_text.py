@@ -3,6 +3,9 @@
 
 from __future__ import annotations
 
+import os
+import subprocess
+import sys
 from pathlib import Path
 from typing import Any
 
@@ -14,14 +17,23 @@ from ansible.vars.hostvars import HostVars
 from ansible.vars.manager import VariableManager
 from ansible_collections.holdfast.persistence.plugins.action import _contract, _preflight
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations.password_rotation import weak_passwords
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight import validation
 
 ROOT = Path(__file__).resolve().parents[3]
 SECRET = "Zm9vYmFyYmF6cXV4MTIz"
+DOTTED = {
+    "name": "s3",
+    "type": "s3",
+    "bucket": "example.org",
+    "endpoint": "localhost",
+    "region": "a",
+    "key_type": "auto",
+}
 
 
-def check(directory: Path, host: str = "db1", **variables: Any) -> list[Any]:
-    """Return the problems that preflight finds in the inventory of a one-host cluster."""
+def load(directory: Path, host: str, variables: dict[str, Any]) -> tuple[DataLoader, dict[str, Any]]:
+    """Return the loader and the task variables for the inventory of a one-host cluster."""
     hosts = {"hosts": {host: {"ansible_host": "192.0.2.1"}}}
     groups = dict.fromkeys(("etcd", "postgresql", "balancer", "valkey", "monitoring"), hosts)
     variables["cluster_secrets_dir"] = str(directory / "secrets")
@@ -32,6 +44,12 @@ def check(directory: Path, host: str = "db1", **variables: Any) -> list[Any]:
         "groups": manager.get_groups_dict(),
         "hostvars": HostVars(manager, VariableManager(loader, manager), loader),
     }
+    return loader, task_vars
+
+
+def check(directory: Path, host: str = "db1", **variables: Any) -> list[Any]:
+    """Return the problems that preflight finds in the inventory of a one-host cluster."""
+    loader, task_vars = load(directory, host, variables)
     inventory = _preflight.read_inventory(loader, task_vars, {"extra_groups": [], "extra_variables": [], "free_mib": 0})
     return list(
         validation.evaluate(
@@ -72,6 +90,7 @@ def user(**keys: Any) -> list[dict[str, Any]]:
         ("patroni_databases[0].name", [{"name": "order db"}], "'order db'"),
         ("patroni_databases[0].name", [{"name": "o" * 60}], "is too long"),
         ("monitoring_remote_write[0].basic_auth.password", [{"basic_auth": {"password": f"{SECRET}\n"}}], "line break"),
+        ("backup_jobs[0].calendar", [{"name": "a", "kind": "logical", "calendar": "each night"}], "'each night'"),
         ("backup_jobs[0].name", [{"name": "Nightly", "kind": "prune", "calendar": "daily"}], "'Nightly'"),
         (
             "backup_offsite[0].endpoint",
@@ -92,16 +111,17 @@ def test_invalid_text_is_rejected_once(tmp_path: Path, place: str, value: Any, f
 
 
 def test_bucket_that_pgbackrest_rejects_is_rejected(tmp_path: Path) -> None:
-    store = {
-        "name": "s3",
-        "type": "s3",
-        "bucket": "example.org",
-        "endpoint": "localhost",
-        "region": "a",
-        "key_type": "auto",
-    }
-    (problem,) = check(tmp_path, pgbackrest_repositories=[store])
+    (problem,) = check(tmp_path, pgbackrest_repositories=[DOTTED])
     assert problem.subject == "pgbackrest_repositories[0].bucket"
+
+
+@pytest.mark.parametrize(
+    ("own", "shared"), [({"s3-verify-ssl": "n"}, {}), ({}, {"repo1-storage-verify-tls": "n"})], ids=["alias", "global"]
+)
+def test_bucket_with_dots_is_accepted_without_tls_verification(
+    tmp_path: Path, own: dict[str, str], shared: dict[str, str]
+) -> None:
+    assert check(tmp_path, pgbackrest_repositories=[{**DOTTED, "options": own}], pgbackrest_options=shared) == []
 
 
 def test_text_that_works_is_accepted(tmp_path: Path) -> None:
@@ -154,3 +174,56 @@ def test_invalid_playbook_variable_is_rejected(playbook: str, place: str, value:
         _contract.ActionModule._chosen(name, options[name], {"db1": {name: value}})
     assert str(caught.value).startswith(f"{place} is ")
     assert SECRET not in str(caught.value)
+
+
+def run_playbook(directory: Path, playbook: str, **variables: Any) -> str:
+    """Run a playbook for a host that refuses connections, and return the output."""
+    hosts = {"hosts": {"db1": {"ansible_host": "127.0.0.1", "ansible_port": 1}}}
+    groups = dict.fromkeys(("etcd", "postgresql", "valkey", "backup"), hosts)
+    (directory / "hosts.yml").write_text(yaml.safe_dump({"all": {"vars": variables, "children": groups}}))
+    done = subprocess.run(
+        [Path(sys.executable).parent / "ansible-playbook", "-i", "hosts.yml", ROOT / f"playbooks/{playbook}.yml"],
+        env={**os.environ, "ANSIBLE_CONFIG": str(ROOT / "ansible.cfg"), "ANSIBLE_COLLECTIONS_PATH": str(ROOT / ".link")},
+        cwd=directory, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=300, check=False,
+    )  # fmt: skip
+    return done.stdout + done.stderr
+
+
+def test_playbook_without_preflight_rejects_invalid_text(tmp_path: Path) -> None:
+    output = run_playbook(tmp_path, "rotate_passwords", valkey_users=user(password=f"{SECRET}\n"))
+    assert "Nothing was changed. valkey_users[0].password is a hidden value that ends with a line break" in output
+    assert SECRET not in output
+
+
+@pytest.mark.parametrize(
+    ("playbook", "variables", "places"),
+    [
+        ("restore_postgresql", {"patroni_users": user(password=f"{SECRET}\n")}, ["patroni_users[0].password"]),
+        ("restore_logical", {"patroni_users": user(password=f"{SECRET}\n")}, ["patroni_users[0].password"]),
+        ("kubernetes", {"valkey_users": user(name="order app")}, ["valkey_users[0].name"]),
+        ("endpoints", {"applications": user(name="../up")}, ["applications[0].name"]),
+        ("remove_node", {"zone": "{a}"}, ["cluster_zone"]),
+        ("update", {"etcd_data_dir": "/srv/etcd data", "preflight_skip_rules": ["invalid_text"]}, []),
+        # An emergency must not wait for the correction of a value that the playbook does not write.
+        ("restore_postgresql", {"valkey_users": user(name="order app")}, []),
+        ("switchover", {"patroni_users": user(password=f"{SECRET}\n")}, []),
+    ],
+)
+def test_playbook_validates_the_role_variables_that_it_writes(
+    tmp_path: Path, playbook: str, variables: dict[str, Any], places: list[str]
+) -> None:
+    errors = _contract.find_invalid_text(playbook, *load(tmp_path, "db1", variables))
+    assert [error.split()[0] for error in errors] == places
+
+
+@pytest.mark.parametrize(("name", "password"), [("patroni", f"{SECRET}ä"), ("postgresql_replication", f"{SECRET}\\")])
+def test_prepared_password_has_the_grammar_of_its_secret(name: str, password: str) -> None:
+    assert weak_passwords({f"/secrets/{name}.next": password})
+    assert not weak_passwords({"/secrets/postgresql_user_app.next": password})
+
+
+@pytest.mark.parametrize(("version", "rules"), [("2.55", ["pgbackrest_repository"]), ("2.58", [])])
+def test_path_style_bucket_with_dots_needs_a_recent_pgbackrest(sample: Any, version: str, rules: list[str]) -> None:
+    declared = sample.variables(pgbackrest_repositories=[{**DOTTED, "uri_style": "path"}])
+    assert declared.probe(versions={"pgbackrest": version}).rules() == rules
+    assert declared.probe(candidates={"pgbackrest": f"{version}.1-1"}).rules() == rules
