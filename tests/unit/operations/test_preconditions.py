@@ -76,7 +76,7 @@ def blocked(found: Any, **options: Any) -> set[str]:
         ({"role": "standby_leader", "node1": [VECTOR]}, {"promote"}),
         ({"role": "standby_leader", "node2": [VECTOR]}, set()),
     ],
-    ids=str,
+    ids=lambda value: str(sorted(value) if isinstance(value, set) else value),
 )
 def test_defect_blocks_only_the_actions_that_it_endangers(state: dict[str, Any], actions: set[str]) -> None:
     assert blocked(answers(**state)) == actions

@@ -68,6 +68,13 @@ def tasks_of(play: Play, path: Path) -> Iterator[Task]:
             waiting += new
 
 
+def tasks_in_order(path: Path) -> Iterator[Task]:
+    """Yield the tasks of a playbook, including those of the playbooks that it imports."""
+    for entry in content(path):
+        imported = entry.get(IMPORT_PLAYBOOK)
+        yield from tasks_in_order(path.parent / imported) if imported else tasks_of(entry, path)
+
+
 def _leads_to(task: Task, path: Path) -> Iterator[Path]:
     """Yield the files that a task includes. If the name contains a variable, yield every task file in the directory."""
     for module in TASK_FILES & task.keys():

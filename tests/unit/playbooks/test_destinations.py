@@ -3,18 +3,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
-from .play_files import IMPORT_PLAYBOOK, PLAYBOOKS, Task, content, tasks_of
-
-
-def tasks_in_order(path: Path) -> Iterator[Task]:
-    for entry in content(path):
-        imported = entry.get(IMPORT_PLAYBOOK)
-        yield from tasks_in_order(path.parent / imported) if imported else tasks_of(entry, path)
+from .play_files import PLAYBOOKS, Task, tasks_in_order
 
 
 def writes_passphrase(task: Task) -> bool:
