@@ -41,7 +41,7 @@ def test_initdb_is_allowed_only_while_no_member_has_data(lab: Lab) -> None:
     for name in sorted(lab.hosts, key=leader.__eq__):
         lab.hosts[name].check_output(f"systemctl stop patroni && rm -r {DATA}")
     lab.hosts[leader].check_output(f"printf 'lab\\nYes I am aware\\n' | {PATRONICTL} remove lab")
-    lab.play("site", "--tags", "patroni")
+    lab.play("site", "--tags", "patroni", confirm_new_cluster=lab.cluster)
     lab.wait_for_replicas()
     assert count_protected_members() == len(lab.hosts)
     assert all(host.service("patroni").is_enabled for host in lab.hosts.values())
