@@ -77,14 +77,14 @@ def find_missing_data(
     peers: the position of every other member, or None if it is unknown.
     """
     confirmed = records.slot_lsns.get(to_slot_name(name), 0)
+    recorded = Position(max(records.timeline_ends, default=0) + 1, records.leader_lsn)
     if was_primary or name in records.leaders:
-        recorded = Position(max(records.timeline_ends, default=0) + 1, records.leader_lsn)
         # Patroni records a new timeline one cycle after the promotion, and a standby cluster records none.
         if own.timeline < recorded.timeline or own.lsn < recorded.lsn:
             return f"its WAL ends at {own}, but the last leader reached {recorded}"
     elif own.lsn < confirmed:
         return f"its WAL ends at {own}, but it had confirmed {Position(own.timeline, confirmed)}"
-    elif confirmed or records.quorum:
+    elif confirmed or records.quorum or (recorded.lsn and own >= recorded):
         # A replica may lag. It has lost nothing, or Patroni compares it with the others, who need its vote.
         return ""
     for peer, position in peers.items():

@@ -27,7 +27,8 @@ SWITCH = (0x40, 0)
 
 def read_end(directory: Path) -> Position:
     """Return the end of the WAL in a pg_wal directory, or zeros if there is none. Raises OSError."""
-    for name in sorted((name for name in os.listdir(directory) if re.fullmatch("[0-9A-F]{24}", name)), reverse=True):
+    names = os.listdir(directory) if directory.exists() else []
+    for name in sorted((name for name in names if re.fullmatch("[0-9A-F]{24}", name)), reverse=True):
         with (directory / name).open("rb") as stream:
             size = os.fstat(stream.fileno()).st_size
             start = (int(name[8:16], 16) << 32) + int(name[16:], 16) * size
@@ -46,6 +47,10 @@ def read_end(directory: Path) -> Position:
 def _find_end(page: bytes, segment_bytes: int) -> int:
     address, continued = PAGE.unpack_from(page)
     offset = (PAGE.size if address % segment_bytes else LONG_PAGE_HEADER_BYTES) + _align(continued)
+    segment_end = int(address - address % segment_bytes + segment_bytes)
+    # A switch record is only a header, and can begin on the previous page. Its last 8 bytes are the flags, zero padding and the CRC.
+    if continued in (8, 16) and page[offset - 8 : offset - 4] == bytes((*SWITCH, 0, 0)) and not any(page[offset:]):
+        return segment_end
     while offset < PAGE_BYTES:
         length, previous, flags, manager = RECORD.unpack_from(page + bytes(RECORD.size), offset)
         # A replica leaves old contents after the last record. A header at the end of the page is too short to verify.
@@ -53,7 +58,7 @@ def _find_end(page: bytes, segment_bytes: int) -> int:
         if length < RECORD.size or not is_linked:
             break
         if (flags & 0xF0, manager) == SWITCH:
-            return int(address - address % segment_bytes + segment_bytes)
+            return segment_end
         offset += _align(length)
     return int(address + min(offset, PAGE_BYTES))
 

@@ -101,7 +101,9 @@ def check(config: Mapping[str, Any], peers: Mapping[str, str], data: DataDirecto
     # Patroni promotes neither an empty member nor one with another cluster's data.
     if not system or (values.get("initialize") or system) != system:
         return ""
-    if leader in peers and query_member(config, peers[leader]).get("role") in ("primary", "master", "standby_leader"):
+    # The leader may have been added or renumbered while this host was down, so peers may not have its URL.
+    url = json.loads(values.get(agent.MEMBERS + leader, "{}")).get("api_url", "").removesuffix("/patroni")
+    if leader != name and url and query_member(config, url).get("role") in ("primary", "master", "standby_leader"):
         if data.has_crashed_as_primary() and own.lsn < records.timeline_ends.get(own.timeline, sys.maxsize):
             print(f"the WAL of this former primary ends at {own}: recovering it as a replica of {leader}", flush=True)
             data.recover_as_replica(config["postgresql"]["bin_dir"])

@@ -34,6 +34,8 @@ RESTORED = {"status": '{"optime":0}'}
         ("db-2", (2, 799), False, QUORUM, None, "it had confirmed"),
         ("db-2", (2, 800), False, PATRONI_3, None, ""),
         ("db-2", (2, 800), False, PATRONI_3, (2, 900), "db-3 has reached"),
+        ("db-2", (2, 900), False, PATRONI_3, (2, 950), ""),
+        ("db-2", (1, 900), False, PATRONI_3, (2, 950), "db-3 has reached"),
         ("db-1", (3, 600), True, RESTORED, None, ""),
         ("db-1", (3, 600), True, RESTORED, (2, 900), ""),
         ("db-1", (2, 900), True, {}, None, "position of db-3 is unknown"),
