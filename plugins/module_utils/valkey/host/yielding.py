@@ -156,7 +156,8 @@ def plan_start(disk: Disk, own: View | None, peers: Mapping[Endpoint, Peer], whe
         return Step("The replicas have no newer data or cannot be elected. Starting with the local data.")
     best = max(ahead, key=lambda endpoint: _rank(replicas[endpoint]))
     # A takeover needs no majority. It is safe while this primary is down, unless an unreachable replica has been elected.
-    option = "TAKEOVER" if overdue and not silent else "FORCE"
+    # The majority that marked a replica as failed could not reach it, and waiting for it would keep the shard down.
+    option = "TAKEOVER" if overdue and silent.keys() <= failed else "FORCE"
     return Step(f"The replica {best} may have more data than this primary, and must be promoted first", best, option)
 
 

@@ -121,3 +121,9 @@ def test_sentinel_group_does_not_wait_forever_after_a_clean_shutdown():
 
 def test_the_wait_outlasts_the_slowest_election_that_was_measured() -> None:
     assert yielding.patience({"cluster-node-timeout": "5000"}) == 13
+
+
+def test_a_failed_replica_does_not_keep_the_shard_down_without_a_majority():
+    running = peers(LIVE, None, {SECOND: f"slave,fail {ME} 0 0 5 disconnected"})
+    steps = [yielding.plan_start(CLEAN, view(ME), running, ME, overdue=overdue) for overdue in (False, True)]
+    assert [(step.promote, step.option) for step in steps] == [(FIRST, "FORCE"), (FIRST, "TAKEOVER")]
