@@ -35,12 +35,15 @@ def plan_cleanup(
     if config.get("pause"):
         return [], []
     managed = {*map(to_slot_name, members), *(config.get("slots") or ())}
-    is_upgrading = COPY_SLOTS in (config.get("ignore_slots") or ())
+    ignored = config.get("ignore_slots") or ()
+    declared = {*managed, *(entry.get("name") for entry in ignored)}
     recreate, drop = [], []
     for name, kind, active, is_invalid in slots:
         # Recreating a logical slot would hide from its consumer that changes were lost.
         if kind == "physical" and is_invalid and name in managed:
             recreate.append(name)
-        elif name.startswith(UPGRADE_PREFIX) and not active and not is_upgrading:
+        # An upgrade names each slot after the OID of its database.
+        is_upgrade_slot = kind == "logical" and re.fullmatch(rf"{UPGRADE_PREFIX}\d+", name) and name not in declared
+        if is_upgrade_slot and not active and COPY_SLOTS not in ignored:
             drop.append(name)
     return recreate, drop

@@ -30,3 +30,10 @@ def test_running_upgrade_keeps_its_slots():
 
 def test_nothing_is_changed_in_maintenance_mode():
     assert plan_cleanup(SLOTS, MEMBERS, {**CONFIG, "pause": True}) == ([], [])
+
+
+def test_slots_of_others_are_kept_even_if_their_names_have_the_upgrade_prefix():
+    slots = [(f"{COPY}_1", "physical", False, False)]
+    slots += [(f"{COPY}_{suffix}", "logical", False, False) for suffix in ("feed", "2", "3")]
+    config = {"slots": {f"{COPY}_2": {"plugin": "pgoutput"}}, "ignore_slots": [{"name": f"{COPY}_3"}]}
+    assert plan_cleanup(slots, ["holdfast-upgrade-1"], config) == ([], [])
