@@ -32,7 +32,7 @@ options:
         removing C(standby_cluster) promotes the cluster.
       - To remove a logical slot, explicitly set it to null. C(wal_level) remains V(logical) as long as any logical slot exists.
       - During a logical replication upgrade with C(upgrade_postgresql.yml), the module preserves the C(ignore_slots) entry
-        and C(wal_level) setting that the upgrade requires.
+        and C(wal_level) setting that the upgrade requires, unless C(ignore_slots) is null or the only key in O(config).
     type: bool
     default: false
   login_unix_socket:

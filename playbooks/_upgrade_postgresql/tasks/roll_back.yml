@@ -77,9 +77,10 @@
         step: tidy
       when: "'remove_copy' in __upgrade.steps"
 
-    - name: Remove ignore_slots from the Patroni configuration
+    # Patroni would drop the slots of other consumers if the declared entries were removed too.
+    - name: Remove the upgrade's entry from ignore_slots
       holdfast.persistence.patroni_config:
-        config: {ignore_slots: null}
+        config: "{{ {'ignore_slots': cluster_plan.patroni.dynamic.ignore_slots | default(none)} }}"
       when: "'remove_copy' in __upgrade.steps"
 
     # An unmodified copy can be reused by the next attempt.

@@ -94,11 +94,11 @@ COPY_SLOTS = {"type": "logical", "plugin": "pgoutput"}
 
 
 def with_copy(current: Mapping[str, Any], desired: Mapping[str, Any]) -> Mapping[str, Any]:
-    """Add the settings required by a running logical replication upgrade, unless ignore_slots is explicitly null.
+    """Add the settings required by a running logical replication upgrade, unless ignore_slots is null or the only key.
 
     PostgreSQL would not start with a lower wal_level while the upgrade's slots exist.
     """
-    ends = "ignore_slots" in desired and desired["ignore_slots"] is None
+    ends = "ignore_slots" in desired and (desired["ignore_slots"] is None or len(desired) == 1)
     if ends or COPY_SLOTS not in (current.get("ignore_slots") or []):
         return desired
     others = [slot for slot in desired.get("ignore_slots") or [] if slot != COPY_SLOTS]
