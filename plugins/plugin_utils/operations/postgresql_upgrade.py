@@ -180,8 +180,8 @@ def _validation(upgrade: Upgrade, host: str) -> list[str]:
         read_rehearsal=fresh and upgrade.cuts_over and host in backups[:1],
         find_primary=upgrade.begins or upgrade.action == "rollback",
         validate=fresh,
-        # An interrupted run has paused Patroni itself.
-        check_preconditions=fresh and "prepared" not in upgrade.stages(),
+        # An interrupted run may have paused Patroni itself. A logical copy can also wait in this stage for days.
+        check_preconditions=fresh and not ("prepared" in upgrade.stages() and upgrade.patroni.get("paused")),
         plan=fresh and member and upgrade.requested != "logical",
         plan_copy=fresh and member and upgrade.method == "logical" and upgrade.requested != "in_place",
         announce=fresh and host == upgrade.primary,

@@ -80,7 +80,11 @@ def test_only_a_real_upgrade_in_place_needs_a_rehearsal() -> None:
 
 def test_preconditions_are_checked_unless_an_interrupted_run_paused_patroni() -> None:
     assert "check_preconditions" in decision()["steps"]
-    assert "check_preconditions" not in decision(everywhere={"before": record("prepared")})["steps"]
+    copied = {"before": record("prepared", way="logical")}
+    assert "check_preconditions" in decision(everywhere=copied)["steps"]
+    paused = {"patroni": {"result": {"leader": "db1", "paused": True}}}
+    assert "check_preconditions" in decision(everywhere=paused)["steps"]
+    assert "check_preconditions" not in decision(everywhere=copied | paused)["steps"]
 
 
 @pytest.mark.parametrize("stage", UNDER_WAY)
