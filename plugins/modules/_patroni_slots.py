@@ -101,11 +101,12 @@ from pathlib import Path
 from ansible.module_utils.basic import AnsibleModule
 from ansible.module_utils.common.yaml import yaml_load
 
+from ..module_utils.patroni import preconditions
 from ..module_utils.patroni.cluster import parse_cluster
 from ..module_utils.patroni.config import logical_slots
 from ..module_utils.patroni.connection import argument_spec, client_of
 from ..module_utils.patroni.rest import PatroniError
-from ..module_utils.postgresql import reader, session, slots
+from ..module_utils.postgresql import reader, requirements, session, slots
 from ..module_utils.refusal import Refusal
 from ..module_utils.running import finished
 
@@ -216,6 +217,7 @@ class Member:
             raise Refusal(
                 "PostgreSQL must first be restarted with wal_level=logical", "Run update.yml, then rerun site.yml."
             )
+        self._check_preconditions()
         # A failure on one host does not keep Ansible from running the task on the next.
         for replica in self._cluster.replicas:
             self._wait_until_streaming(primary, replica)
@@ -224,6 +226,14 @@ class Member:
             as_postgres(INSTALL, self._data / "pg_replslot" / name, base64.b64encode(row["state"]).decode())
         self._client.post("/restart", {}, self._params["wait"])
         self._wait_until_streaming(primary, self._own)
+
+    def _check_preconditions(self):
+        options = {name: option["default"] for name, option in requirements.ARGUMENTS.items()}
+        options |= {"config_file": self._params["config_file"], "login_port": self._params["port"]}
+        findings, name = list(preconditions.check_patroni(self._cluster)), self._own.name
+        members = {name: requirements.inspect(options)}
+        if problems := preconditions.list_problems("restart", findings, self._cluster, members):
+            raise Refusal(f"Cannot restart {name} to add a slot: {'. '.join(problems)}", "Then rerun site.yml")
 
     def _wait_until_streaming(self, primary, replica):
         """Wait until a replica is streaming again, so that the next restart does not block commits."""

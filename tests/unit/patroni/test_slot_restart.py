@@ -1,0 +1,58 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Adding a logical slot restarts the replicas, so it has the preconditions of a restart."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+from typing import Any
+from unittest.mock import MagicMock
+
+import pytest
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql import requirements
+from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
+from ansible_collections.holdfast.persistence.plugins.modules import _patroni_slots
+
+FEED = {"name": "feed", "database": "shop", "plugin": "pgoutput", "state": "present"}
+MEMBERS = [
+    {"name": "node1", "role": "leader", "state": "running"},
+    {"name": "node2", "role": "replica", "state": "streaming"},
+]
+
+
+@pytest.mark.parametrize(
+    ("cluster", "preloaded", "error"),
+    [
+        ({}, "", ""),
+        ({"pause": True}, "", "Patroni is paused"),
+        ({"scheduled_switchover": {"at": "2099-01-01"}}, "", "a switchover is scheduled"),
+        ({}, "pgaudit", "node2: lacks the preloaded library pgaudit"),
+    ],
+)
+def test_replica_is_restarted_only_if_the_preconditions_are_met(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path, cluster: dict[str, Any], preloaded: str, error: str
+) -> None:
+    file = tmp_path / "config.yml"
+    server = {"bin_dir": str(tmp_path), "data_dir": str(tmp_path), "authentication": {"rewind": {"username": "r"}}}
+    file.write_text(json.dumps({"postgresql": server}))
+    client, session = MagicMock(), MagicMock()
+    client.get.side_effect = {"/cluster": {"members": MEMBERS, **cluster}, "/config": {}}.get
+    session.query.return_value = [{"wal_level": "logical", "data_directory": str(tmp_path)}]
+    session.inspect.return_value = [{"state": b""}]
+    monkeypatch.setattr(_patroni_slots, "client_of", lambda _params: client)
+    monkeypatch.setattr(_patroni_slots, "as_postgres", MagicMock())
+    monkeypatch.setattr(_patroni_slots.reader, "connect", MagicMock())
+    monkeypatch.setattr(requirements, "_read_catalogs", lambda _options: ({}, [], []))
+    monkeypatch.setattr(_patroni_slots.session, "Session", lambda *_arguments: session)
+    monkeypatch.setattr(_patroni_slots.Member, "_connect", lambda _self: MagicMock(__enter__=lambda _self: session))
+    # The first call reads the replica's slots, and the second the primary's.
+    monkeypatch.setattr(_patroni_slots.slots, "existing", MagicMock(side_effect=[{}, {"feed": {}}]))
+    monkeypatch.setattr(requirements, "_read_settings", lambda *_arguments: {"shared_preload_libraries": preloaded})
+    params = {"member": "node2", "slots": [FEED], "port": 1, "wait": 0, "config_file": str(file)}
+    member = _patroni_slots.Member(MagicMock(params=params, check_mode=False))
+    if error:
+        with pytest.raises(Refusal, match=error):
+            member.copy()
+    else:
+        member.copy()
+    assert client.post.called == (not error)
