@@ -280,9 +280,8 @@ def main() -> None:
             module.fail_json(msg=missing_required_lib("valkey or redis"), exception=connection.LIBRARY_ERROR)
         result = make(module, reasons) if reasons else {"changed": False, "made": {}}
         for port in module.params["ports"] if module.params["new"] else ():
-            result["changed"] |= allow_first_start(
-                os.path.join(module.params["data_dir"], str(port)), module.check_mode
-            )
+            if allow_first_start(os.path.join(module.params["data_dir"], str(port)), module.check_mode):
+                result["changed"] = True
     except (Refusal, ValkeyError, OSError) as error:
         module.fail_json(msg=str(error))
     module.exit_json(**result)

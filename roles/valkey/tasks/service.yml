@@ -6,10 +6,9 @@
     address: "{{ cluster_plan.address }}"
     ports: "{{ cluster_plan.valkey.ports }}"
     nodes: "{{ cluster_plan.valkey.nodes }}"
-    # A host that is not in this run may have data, unless it is declared down.
+    # A host that is not in this run may have data, even if it is declared down.
     new: >-
-      {{ cluster_plan.groups.valkey | difference(cluster_plan.down.valkey)
-         | map('extract', hostvars, ['__valkey_configured', 'intact']) | map('default', true) is not any }}
+      {{ cluster_plan.groups.valkey | map('extract', hostvars, ['__valkey_configured', 'intact']) | map('default', true) is not any }}
   module_defaults:
     group/holdfast.persistence.valkey: "{{ lookup('holdfast.persistence._reveal', cluster_plan.valkey.connection) }}"
   when: cluster_plan.valkey.mode == 'cluster' and not __valkey_configured.intact | default(false)
