@@ -31,9 +31,12 @@ _SEARCH_PATH = f"""coalesce(
    AND setdatabase IN (0, d.oid) AND setrole IN (0, {{role}}) AND entry ^@ 'search_path=' ORDER BY setrole DESC, setdatabase DESC LIMIT 1),
   (SELECT setting FROM pg_file_settings WHERE name = 'search_path' AND applied), '"$user", public')"""
 # Maintenance commands run a relation's code as its owner, but before PostgreSQL 17 with the session's search_path, on which that code may
-# depend. This gives the statement that sets the path for pg_class `c`. A superuser's relation keeps the restricted path.
+# depend. This gives the statement that sets the path for pg_class `c`. A superuser's relation keeps the restricted path, and so
+# does one with a partition that belongs to another role.
 _SET_OWNER_PATH = f"""format('SELECT FROM set_config(''search_path'', %L, false)',
-  CASE WHEN (SELECT rolsuper FROM pg_roles WHERE oid = c.relowner) THEN current_setting('search_path')
+  CASE WHEN (SELECT rolsuper FROM pg_roles WHERE oid = c.relowner)
+    OR EXISTS (SELECT FROM pg_partition_tree(c.oid) JOIN pg_class p ON p.oid = relid WHERE p.relowner <> c.relowner)
+  THEN current_setting('search_path')
   ELSE {_SEARCH_PATH.format(role="c.relowner")} END)"""
 # A psql script that analyzes every table with its owner's search_path. ANALYZE reaches partitions through their parent.
 ANALYZE = f"""

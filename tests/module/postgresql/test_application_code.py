@@ -258,12 +258,18 @@ def test_clone_analyzes_an_index_with_unqualified_calls(shop: Shop, has_role_set
     assert shop.server.query(HAS_STATISTICS, "shop")
 
 
-def test_clone_analyzes_a_superusers_table_without_the_applications_functions(shop: Shop, old: Server) -> None:
+@pytest.mark.parametrize("is_partition", [False, True], ids=["table", "partition"])
+def test_clone_analyzes_a_superusers_table_without_the_applications_functions(
+    shop: Shop, old: Server, is_partition: bool
+) -> None:
     old.ask(
         """CREATE FUNCTION public.tagged(int) RETURNS text LANGUAGE plpgsql IMMUTABLE AS 'BEGIN RETURN current_database(); END';
         CREATE TABLE public.others AS SELECT 1 AS id; CREATE INDEX ON public.others (public.tagged(id))""",
         "shop",
     )
+    if is_partition:
+        shop.define("CREATE TABLE public.parent (id int) PARTITION BY LIST (id)")
+        old.ask("ALTER TABLE public.parent ATTACH PARTITION public.others DEFAULT", "shop")
     clone(shop, "SELECT")
     assert shop.callers() == {"index": LIMITED}
 
