@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import re
 import subprocess
+from typing import Any
 
 import pytest
 from harness import workload
@@ -49,7 +50,9 @@ def test_replica_without_an_extension_is_reported_and_not_promoted(lab: Lab) -> 
 
 def test_library_declared_while_a_host_was_down_is_named_and_installed(lab: Lab) -> None:
     absent = max(set(lab.hosts) - {lab.leader()})
-    declared = {"patroni_databases": [{"name": "orderdb", "owner": "orderuser", "extensions": ["pgaudit"]}]}
+    declared: dict[str, Any] = {
+        "patroni_databases": [{"name": "orderdb", "owner": "orderuser", "extensions": ["pgaudit"]}]
+    }
     subprocess.run(["docker", "kill", f"{lab.name}-{absent}"], check=True, capture_output=True)
     lab.play("site", "--tags=host,patroni", cluster_hosts_down=[absent], **declared)
     subprocess.run(["docker", "start", f"{lab.name}-{absent}"], check=True, capture_output=True)
@@ -60,4 +63,5 @@ def test_library_declared_while_a_host_was_down_is_named_and_installed(lab: Lab)
     workload.refused(lab, f"{absent}: lacks the preloaded library pgaudit", "reboot", **declared)
     lab.play("site", "--tags=host,patroni", **declared)
     lab.wait_for_replicas()
-    assert "lacks the preloaded library" not in lab.play("check", expect="any", **declared).stdout
+    lab.play("site", **declared)
+    lab.play("check", **declared)

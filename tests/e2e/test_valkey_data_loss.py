@@ -3,6 +3,8 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 import pytest
 from harness.lab import Lab, eventually
 from harness.readiness import VALKEY_PORTS, retry, valkey_cli
@@ -40,7 +42,7 @@ def test_primary_with_older_or_no_files_hands_over(lab: Lab) -> None:
         write(lab, host, port, key, name)
         lab.hosts[host].check_output(f"set -e; systemctl stop {unit}; cd {directory}; {damage}; systemctl start {unit}")
         # Long enough for the replica to reconnect and synchronize, if it were going to.
-        assert eventually(lambda key=key: read(lab, key), name.__ne__, 8) == name
+        assert eventually(partial(read, lab, key), name.__ne__, 8) == name
         assert find_primary(lab, key) != (host, port)
 
 
