@@ -9,7 +9,7 @@ Hosts and services:
   member_address: [critical, "etcd, Patroni and Valkey advertise the inventory addresses. See [Change IP addresses](renumber.md)."]
   firewall_loaded: [critical, "The collection's nftables table is loaded."]
   restarts_held: [warning, "Package upgrades and needrestart do not restart cluster services."]
-  operation_unfinished: [warning or critical, "No restore, clone, disaster recovery, upgrade or rotation (a warning) is [unfinished](runbooks/run-interrupted.md)."]
+  operation_unfinished: [warning or critical, "No restore, clone, disaster recovery, upgrade or rotation is [unfinished](runbooks/run-interrupted.md)."]
   check_ran: [critical, "The checks of each component completed."]
 Certificates:
   certificate_lasts: [warning or critical, "All certificates, including the CAs, are valid for more than 30 (7) days."]

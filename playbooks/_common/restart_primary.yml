@@ -45,7 +45,7 @@
       holdfast.persistence._disruption:
         services: [primary, patroni.service]
         state: ended
-      when: __restart_done is changed
+      when: __restart_done is not skipped
 
     - name: Report a failed restart
       ansible.builtin.fail:

@@ -134,7 +134,7 @@
       holdfast.persistence._disruption:
         services: [primary, patroni.service]
         state: ended
-      when: __switchover_done is changed
+      when: __switchover_done is not skipped
 
     - name: Warn about a possible gap in the WAL archive
       ansible.builtin.debug:
