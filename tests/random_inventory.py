@@ -126,7 +126,7 @@ def _draw_host(draw: Drawer) -> dict[str, Any]:
     return {
         "host_firewall": True,
         **{
-            name: [draw.pick(name, *NETWORKS) for _ in range(3)]
+            name: [draw.pick(name, *NETWORKS) for _unused in range(3)]
             for name in ("host_firewall_clients", "host_firewall_management")
         },
         "host_firewall_open": [{"port": 8080, "networks": [draw.pick("host_firewall_open.networks", *NETWORKS)]}],

@@ -213,7 +213,7 @@ def disrupt(target: str, service: str, minute: int = WELL) -> list[Series]:
 
 def check_firing(promtool: str, directory: Path, cases: list[tuple[str, list[Series], bool]]) -> None:
     """Check for each (alert, series, expected) whether the alert fires at the end of the bad phase."""
-    inputs = [series_of(f"{name}-{index}", one) for index, (name, cause, _) in enumerate(cases) for one in cause]
+    inputs = [series_of(f"{name}-{index}", one) for index, (name, cause, _unused) in enumerate(cases) for one in cause]
     queries = [firing(name, WELL + BAD - 1, expected) for name, _cause, expected in cases]
     for index, (query, case) in enumerate(zip(queries, cases, strict=True)):
         query["expr"] = query["expr"].replace(f'cluster="{case[0]}"', f'cluster="{case[0]}-{index}"')

@@ -36,7 +36,7 @@ def test_invalidated_and_leftover_slots_are_cleaned_up(monkeypatch: pytest.Monke
         )
         until(lambda: cluster.ask("n1", "SHOW max_slot_wal_keep_size") == "16MB", "the limit applies")
         cluster.stop("n2")
-        for _ in range(5):
+        for _unused in range(5):
             segment = cluster.ask("n1", "SELECT pg_walfile_name(pg_switch_wal()) FROM pg_current_xact_id()")
             for path in cluster.wal_dir("n1").glob("0*"):
                 if path.name <= segment:

@@ -103,7 +103,7 @@ def site() -> Iterator[Site]:
         root.chmod(0o755)
         site = Site(root, lay_out("trixie", 17, root))
         package = unpack("trixie", "pgbackrest")
-        loader = next(path for path in package.rglob("ld-linux*.so.*") if path.is_file() and not path.is_symlink())
+        loader = min(path for path in package.rglob("ld-linux*.so.*") if path.is_file() and not path.is_symlink())
         wrapper = site.bin_dir / "pgbackrest"
         command = f'"{loader}" --library-path "{loader.parent}" --argv0 "{wrapper}" "{package}/usr/bin/pgbackrest"'
         wrapper.write_text(f'#!/bin/sh\nexec {command} "$@"\n')

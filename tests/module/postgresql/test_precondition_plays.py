@@ -53,7 +53,7 @@ def test_check_reports_and_restart_rejects_what_a_stopped_member_lacks(cluster, 
             hosts[server.name] = {"cluster_address": "127.0.0.1", "loopback_queries": queries}
         output = run_plays(hosts, tmp_path, cluster.programs.environment)
 
-    report, _, failure = output.partition("A precondition is not met")
+    report, _unused, failure = output.partition("A precondition is not met")
     assert re.search(r"node2  \[startup_requirement\]\s+Found: +lacks the preloaded library declared_meanwhile", report)
     assert re.search(r"node2  \[startup_requirement\]\s+Found: +lacks the tablespace directory", report)
     for kind in ("password", "certificate"):

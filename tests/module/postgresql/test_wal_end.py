@@ -31,7 +31,7 @@ def test_end_is_the_flushed_position(cluster, statement):
 
 def test_recycled_segments_do_not_count(cluster, replica):
     primary = cluster.primary
-    for _ in range(3):
+    for _unused in range(3):
         primary.query("SELECT pg_logical_emit_message(true, 'test', repeat('x', 20000)), pg_switch_wal()")
         primary.query("CHECKPOINT")
         replica.catch_up(primary)

@@ -51,7 +51,7 @@ def test_reason_to_wait(*, name, own, was_primary, keys, peer, reason):
 
 @given(st.lists(st.tuples(st.builds(Position, st.integers(1, 3), st.integers(1, 5)), st.booleans()), min_size=2))
 def test_exactly_the_most_advanced_members_start_after_etcd_lost_its_keys(members):
-    positions = {f"db{number}": position for number, (position, _) in enumerate(members)}
+    positions = {f"db{number}": position for number, (position, _unused) in enumerate(members)}
     for name, (own, was_primary) in zip(positions, members, strict=True):
         peers = {peer: position for peer, position in positions.items() if peer != name}
         may_start = not find_missing_data(name, own, was_primary, parse_records({}), peers)
