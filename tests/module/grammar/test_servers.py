@@ -189,6 +189,7 @@ def render(root: Path, seed: int) -> Host:
         "vars": {"result": result},
     }
     more = {"port": given["valkey_instances"][0]["port"], "ansible_search_path": [f"{plans.ROOT}/roles/monitoring"]}
+    more["may_bootstrap"] = True
     extra = {"certificates": "digest", "more": more, "cluster_secrets_dir": "{{ drawn_secrets_dir }}"}
     (root / "host_vars").mkdir()
     (root / "host_vars" / f"{name}.yml").write_text(yaml.dump({"drawn_secrets_dir": str(secrets)}, Dumper=UnsafeDumper))
