@@ -38,6 +38,9 @@ def test_wrong_passphrase_is_noticed_and_never_deployed(
 def test_recovery_starts_only_when_the_idle_original_is_gone(lab: Lab) -> None:
     rehearsal = Lab.load([INVENTORIES / "sites/rehearsal"])
     create_hosts(rehearsal)
+    workload.refused(rehearsal, "backup1 belongs to a cluster of the same name", "disaster_recovery", "--check")
+    # An object store has no such record of its cluster, so the heartbeats must suffice.
+    lab.backup.check_output("rm /etc/holdfast/peers")
     running = f"its primary at {lab.addresses[lab.leader()]} is writing to repository 1. To rehearse"
     workload.refused(rehearsal, running, "disaster_recovery", "--check")
     workload.refused(rehearsal, running, "disaster_recovery", confirm_restore="lab")
