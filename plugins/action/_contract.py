@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+import atexit
 import contextlib
 import gc
 import importlib
@@ -22,7 +23,7 @@ from ansible.utils.vars import load_extra_vars
 
 from ..module_utils.refusal import Refusal
 from ..modules._contract import DOCUMENTATION
-from ..plugin_utils import templates
+from ..plugin_utils import payload_cache, templates
 from ..plugin_utils.arguments import documented
 from ..plugin_utils.contract import hosts as policies
 from ..plugin_utils.contract import model, names, usage, values
@@ -53,6 +54,8 @@ WRITTEN_PREFIXES = {
 os.register_at_fork(after_in_child=gc.freeze)
 # Every worker that uses this lookup would otherwise compile the planners again, including while clients wait.
 importlib.import_module("..lookup._decide", __package__)
+# Exit handlers run in reverse order, so this one runs before Ansible deletes its temporary directory.
+atexit.register(lambda: payload_cache.locate().save())
 
 
 class ActionModule(ActionBase):
@@ -65,6 +68,7 @@ class ActionModule(ActionBase):
         """Return the typed values of all options of the playbook and its imports in `options`."""
         result = super().run(tmp, task_vars)
         _checked, arguments = self.validate_argument_spec(documented(DOCUMENTATION))
+        payload_cache.locate().restore()
         playbook = arguments["playbook"]
         files = sorted((COLLECTION / "playbooks/specs").glob("*.yml"))
         contracts = {path.stem: model.read(path.stem, yaml_load(path.read_bytes())) for path in files}
