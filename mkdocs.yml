@@ -88,7 +88,6 @@ nav:
           - destroy.md
       - Migrate:
           - adopt.md
-          - export_inventory.md
           - kubernetes.md
       - Event stores:
           - events.md

@@ -58,7 +58,6 @@ plugin_routing:
     _apt_release: *short
     backup_info: *short
     backup_schedule: *short
-    _cluster_facts: *short
     endpoint_check: *short
     etcd_auth: *short
     etcd_cluster_info: *short

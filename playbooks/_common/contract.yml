@@ -34,10 +34,9 @@
         peers: "{{ __contract.peers }}"
       when: inventory_hostname in __contract.used and __identify | default(true)
 
-    # Preflight checks must run first to catch a malformed inventory, and export_inventory.yml has no cluster inventory yet. A restore resolves the
-    # inventory after gathering facts.
+    # Preflight checks must run first to catch a malformed inventory. A restore resolves the inventory after gathering facts.
     - name: Resolve the inventory
       ansible.builtin.import_role:
         name: holdfast.persistence.cluster
         tasks_from: resolve.yml
-      when: __playbook not in ['site', 'preflight', 'export_inventory', 'restore_postgresql']
+      when: __playbook not in ['site', 'preflight', 'restore_postgresql']

@@ -23,8 +23,6 @@ APPLICATIONS = f"--inventory={INVENTORIES / 'applications'}"
 @pytest.mark.nondestructive
 def test_exports_describe_the_cluster(lab: Lab, tmp_path: Path) -> None:
     assert lab.play("preflight").changes == {}
-    lab.play("export_inventory", export_inventory_dir=tmp_path / "inventory", export_inventory_services="postgresql")
-    assert all(host in (tmp_path / "inventory/hosts.yml").read_text() for host in lab.hosts)
     bucket = {
         "name": "s3",
         "type": "s3",

@@ -30,7 +30,7 @@ LAYERS = (
     {"", "apt", "files", "kernel", "metrics", "programs", "progress", "systemd", "tls"},
     {"etcd", "haproxy", "patroni", "pgbackrest", "pgbouncer", "postgresql", "valkey"},
     {"backup"},
-    {"events", "inventory", "monitoring", "status"},
+    {"events", "monitoring", "status"},
 )
 
 

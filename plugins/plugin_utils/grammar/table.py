@@ -209,7 +209,7 @@ _SQL_NAMES = (
     "restore_database", "restore_into",
 )  # fmt: skip
 _CONTROLLER_PATHS = (
-    "akka_azure_migrate_dir", "akka_import_identity", "endpoints_dir", "events_import_identity", "export_inventory_dir", "kubernetes_dir",
+    "akka_azure_migrate_dir", "akka_import_identity", "endpoints_dir", "events_import_identity", "kubernetes_dir",
     "recovery_kit", "report_file",
 )  # fmt: skip
 
@@ -251,10 +251,6 @@ OPTIONS: dict[str, Syntax] = {
     "events_export_until": g.LINE,
     "events_import_accept_locks": [g.NUMBER],
     "events_import_archive": g.WORD,
-    "export_inventory_patroni_config": g.LINE,
-    "export_inventory_valkey_password": _SECRET_LINE,
-    "export_inventory_valkey_ports": [g.NUMBER],
-    "export_inventory_valkey_user": g.LINE,
     "kubernetes_backup_repository": g.STORAGE,
     "kubernetes_backup_retention": Grammar("days, weeks or months, such as 30d", r"[1-9][0-9]*[dwm]"),
     "kubernetes_backup_schedule": Grammar(

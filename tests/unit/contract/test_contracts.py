@@ -149,7 +149,7 @@ def test_every_tag_of_a_tier_has_its_hosts_looked_at() -> None:
 
 def test_playbooks_that_change_or_check_a_cluster_require_one() -> None:
     # These playbooks fail with their own errors about a name, a confirmation or a preflight rule.
-    own = {"adopt", "destroy", "export_inventory", "kubernetes", "preflight", "remove_node", "replace_node", "site"}
+    own = {"adopt", "destroy", "kubernetes", "preflight", "remove_node", "replace_node", "site"}
     assert {name for name, contract in CONTRACTS.items() if not contract.needs} == own
 
 

@@ -25,7 +25,7 @@ POLICIES = {
     path.stem: model.read(path.stem, yaml.safe_load(path.read_text())).hosts
     for path in sorted(ROOT.glob("playbooks/specs/*.yml"))
 }
-READ_ONLY = {"check", "endpoints", "export_inventory", "kubernetes", "preflight", "report", "status"}
+READ_ONLY = {"check", "endpoints", "kubernetes", "preflight", "report", "status"}
 
 
 def problems(playbook: str, selected: list[str], down: list[str]) -> str:

@@ -12,7 +12,7 @@ from .play_files import PLAYBOOKS, tasks_in_order
 UNLOCKED = {
     **dict.fromkeys(("check", "preflight", "report", "status"), "it is read-only"),
     **dict.fromkeys(
-        ("endpoints", "export_inventory", "kubernetes", "recover_secrets", "recovery_kit"),
+        ("endpoints", "kubernetes", "recover_secrets", "recovery_kit"),
         "it writes only on the controller or on application hosts",
     ),
     **dict.fromkeys(

@@ -201,8 +201,8 @@ def test_conditions_are_expressions(path: Path) -> None:
 
 # Hosts that the inventory names and no tier touches: a server that adopt.yml takes over, and machines that applications alone run on.
 STRANGERS = {"standalone", "application"}
-# The first reads a cluster that others deployed. The second selects hosts by the playbook's specification.
-READS_OTHERS = ("export_inventory.yml", "contract.yml")
+# This play selects hosts by the playbook's specification.
+READS_OTHERS = ("contract.yml",)
 
 
 @pytest.mark.parametrize(("play", "path"), PLAYS)

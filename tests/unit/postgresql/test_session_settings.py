@@ -36,7 +36,6 @@ EXEMPT = {
     "plugins/module_utils/events/arguments.py:reach",
     "plugins/module_utils/postgresql/upgrade/logical/schema.py:order",
     "plugins/module_utils/postgresql/upgrade/logical/schema.py:script",
-    "plugins/modules/_cluster_facts.py:__init__",
     "plugins/modules/_postgresql_upgrade.py:plan",
     # These call a wrapper that adds the connection string: Server.run and _program.
     *(f"plugins/module_utils/backup/load.py:{name}" for name in ("query", "do", "_restore_entries", "_load_tables")),
