@@ -51,9 +51,6 @@
 - name: Schedule the backup jobs
   ansible.builtin.import_playbook: _site/schedule.yml
 
-- name: Enforce certificate and password authentication
-  ansible.builtin.import_playbook: _site/require_certificates.yml
-
 - name: Deploy monitoring
   ansible.builtin.import_playbook: _site/monitoring.yml
 

@@ -27,11 +27,6 @@ argument_specs:
           checksum errors. Set this option to the cluster name to allow them to expire.
         type: str
         default: ""
-# Variable names used by earlier releases.
-renamed:
-  set_type: backup_type
-  set_engines: backup_engines
-  set_upload: backup_upload
 # Required inventory groups. At least one group in each list must contain a host.
 needs: [[backup, postgresql]]
 hosts: {uses: [backup, postgresql], requires: [first backup host], limit: any}

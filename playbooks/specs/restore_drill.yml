@@ -13,9 +13,6 @@ argument_specs:
         elements: str
         choices: [postgresql, valkey, events]
         default: []
-# Variable names used by earlier releases.
-renamed:
-  drill_engines: restore_drill_engines
 # Required inventory groups. At least one group in each list must contain a host.
 needs: [[backup]]
 hosts: {uses: [first backup host], requires: [first backup host]}

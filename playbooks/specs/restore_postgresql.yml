@@ -75,9 +75,6 @@ argument_specs:
         description: Maximum number of seconds to wait for recovery.
         type: int
         default: 3600
-# Variable names used by earlier releases.
-renamed:
-  restore_set: restore_label
 # Required inventory groups. At least one group in each list must contain a host.
 needs: [[postgresql]]
 hosts: {uses: [postgresql, backup], requires: [etcd quorum]}

@@ -24,14 +24,6 @@ argument_specs:
           To initialize a new cluster when a repository contains backups of a previous cluster, set this to the cluster name. Existing backups are kept.
         type: str
         default: ""
-      site_all_tiers:
-        description: Deprecated and ignored. All roles are applied on every run.
-        type: bool
-        default: false
-      site_all_tiers_after:
-        description: Deprecated and ignored. This option previously set the number of days between full runs.
-        type: int
-        default: 7
 # Valid values for --tags.
 tags: [backup, etcd, haproxy, host, monitoring, patroni, pgbackrest, pgbouncer, tls, valkey]
 hosts: {uses: [all], requires: [etcd quorum], limit: running}

@@ -71,4 +71,3 @@ argument_specs:
 # Required inventory groups. At least one group in each list must contain a host.
 needs: [[postgresql]]
 hosts: {uses: [all], requires: [all]}
-renamed: {upgrade_way: upgrade_method}

@@ -31,13 +31,13 @@ from ..plugin_utils.grammar.matching import find_violations
 from ..plugin_utils.model import definitions
 from ..plugin_utils.model.cluster import VariableError
 from ..plugin_utils.model.variables import of_inventory_host
+from ..plugin_utils.outdated import REMOVED_VARIABLES, REMOVED_WORKLOAD, OutdatedError
 from ..plugin_utils.preflight import text, typed, variables
 from ..plugin_utils.preflight.model import KNOWN_GROUPS
 
 DISPLAY = Display()
 COLLECTION = Path(os.path.realpath(__file__)).parents[2]
 NAMESPACE = "holdfast.persistence."
-DEPRECATED = ("site_all_tiers", "site_all_tiers_after")
 # The playbooks that write role variables to files or servers without a preflight, with the prefixes of those variables.
 # The others, such as switchover.yml, must work in an emergency whatever the inventory contains.
 WRITTEN_PREFIXES = {
@@ -81,6 +81,11 @@ class ActionModule(ActionBase):
         # Ansible rebuilds a host's variables on every hostvars access, so fetch them only once.
         hosts = {host: task_vars["hostvars"][host] for host in task_vars["groups"]["all"]}
         mine = {name for own in by_host("preflight_extra_variables", hosts).values() for name in own or ()}
+        if outdated := ", ".join(find_outdated_settings(hosts, mine)):
+            error = OutdatedError(
+                f"The settings of release 0.1 or 0.2 are still in use ({outdated})", "replace them and run site.yml"
+            )
+            return {**result, "failed": True, "msg": f"Nothing was changed. {error}."}
         ran = called(contracts, context.CLIARGS.get("args") or ())
         tags = [*(context.CLIARGS.get("tags") or ()), *(context.CLIARGS.get("skip_tags") or ())]
         faults = [
@@ -111,13 +116,6 @@ class ActionModule(ActionBase):
             *names.missing_hosts(contracts[playbook], running, groups),
             *names.idle_tags(context.CLIARGS.get("tags") or () if ran else (), running, groups),
         ]
-        for name in DEPRECATED:
-            if name in options and by_host(name, hosts):
-                DISPLAY.deprecated(
-                    f"{name} is ignored because site.yml now applies all roles on every run.",
-                    version="1.0.0",
-                    collection_name="holdfast.persistence",
-                )
         if boolean(given.get(model.HELP, False)):
             DISPLAY.display(usage.render(contracts[playbook], options))
             return {**result, "failed": True, "msg": "Exiting without changes because help=true is set."}
@@ -169,6 +167,16 @@ def by_host(name, hosts):
                 found[host] = templates.plain(own[name])
             except AnsibleError as error:
                 raise Refusal(f"{name} on {host} cannot be evaluated: {error}") from error
+    return found
+
+
+def find_outdated_settings(hosts, custom):
+    """Return the settings of release 0.1 or 0.2 that any host has. `custom` lists the operator's own variables."""
+    found = [name for name in REMOVED_VARIABLES if name not in custom and any(name in own for own in hosts.values())]
+    # A value may depend on facts that have not been gathered yet.
+    with contextlib.suppress(Refusal):
+        if REMOVED_WORKLOAD in by_host("patroni_workload", hosts).values():
+            found.append(f"patroni_workload: {REMOVED_WORKLOAD}")
     return found
 
 

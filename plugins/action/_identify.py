@@ -19,17 +19,23 @@ from ..module_utils.refusal import Refusal
 from ..modules._identify import DOCUMENTATION
 from ..plugin_utils.arguments import documented
 from ..plugin_utils.model import variables
+from ..plugin_utils.outdated import SINGLE_CA_STEP, OutdatedError, has_client_ca
 from ..plugin_utils.tls.common_name import COMMON_NAME_LIMIT
 
-# Hosts deployed with release 0.2 store the cluster name only in service configuration and in certificates from the internal CA.
-READ_NAME = r"""(
-  sed 's/^/cluster=/' /etc/holdfast/cluster-name && exit
-  sed -nE 's/^scope: "(.*)"$/cluster=\1/p; s/^# HAProxy (.*): TCP to.*/cluster=\1/p; s/^tls-server-auth=pgbackrest-.*=/cluster=/p' \
-    /etc/patroni/config.yml /etc/haproxy/haproxy.cfg /etc/pgbackrest.conf
-  for file in {tls}/valkey.pem {tls}/etcd.pem; do
-    openssl x509 -in "$file" -noout -issuer -subject -nameopt RFC2253 | paste -s | sed -n 's/.* persistence CA,.*,O=/cluster=/p'
-  done
-) 2>/dev/null; true"""
+READ_NAME = "sed 's/^/cluster=/' /etc/holdfast/cluster-name 2>/dev/null"
+# Release 0.3 added cluster-name and tuning.json. On a host with the peers file of release 0.4, a missing file is only drift.
+# The pg_hba.conf rule and the shared code directory remain until an upgrade from 0.1 is complete.
+READ_OUTDATED = """(
+  if [ -d /etc/holdfast ] && [ ! -e /etc/holdfast/peers ]; then
+    for service in etcd postgresql haproxy valkey backup; do
+      [ -e {tls}/$service.pem ] && [ ! -e /etc/holdfast/cluster-name ] && echo outdated=host
+    done
+    grep -q holdfast /etc/patroni/config.yml && [ ! -e /etc/holdfast/tuning.json ] && echo outdated=host
+  fi
+  grep -qF 'replication replicator 127.0.0.1/32 scram-sha-256 clientcert=verify-ca' /etc/patroni/config.yml && echo outdated=host
+  [ -d /usr/local/lib/holdfast/ansible_collections ] && echo outdated=host
+  cmp -s {tls}/ca.crt {tls}/both-ca.crt && echo outdated=ca
+) 2>/dev/null"""
 # The same check as mounts.missing, without the cost of starting Python.
 READ_MOUNTS = rf"""sed -n 's/%%/%/g; s/^{mounts.ASSERTION}//p' {mounts.DROP_IN.format("*")} 2>/dev/null | sort -u |
   while read -r path; do findmnt --nocanonicalize --mountpoint "$path" >/dev/null || echo "unmounted=$path"; done"""
@@ -60,7 +66,7 @@ class ActionModule(ActionBase):
         _spec, options = self.validate_argument_spec(documented(DOCUMENTATION))
         host, own = task_vars["inventory_hostname"], variables.of_host(self._loader, task_vars)
         try:
-            script = READ_NAME.format(tls=shlex.quote(str(own["cluster_tls_dir"])))
+            script = f"{READ_NAME}; {READ_OUTDATED.format(tls=shlex.quote(str(own['cluster_tls_dir'])))}"
             output = self._shell_output(f"{script}; sed 's/^/peer=/' {PEERS} 2>/dev/null; {READ_MOUNTS}")
             found = next(iter(values(output, "cluster")), "")
             if found and found != str(own["cluster_name"]):
@@ -68,6 +74,7 @@ class ActionModule(ActionBase):
                     f"{host} belongs to the cluster '{found}', but cluster_name is '{own['cluster_name']}'",
                     "Correct the inventory. To reuse the host, first run remove_node.yml or destroy.yml against its current cluster",
                 )
+            require_supported_release(host, own, values(output, "outdated"))
             # During renumber.yml, the hosts may still answer on their previous addresses.
             if options["playbook"] != "renumber":
                 self._require_same_cluster(values(output, "peer"), task_vars)
@@ -148,6 +155,15 @@ class ActionModule(ActionBase):
             if port := peer.probe_port:
                 probes.append(PROBE.format(shlex.quote(f": </dev/tcp/{peer.address}/{port}"), shlex.quote(peer.name)))
         return sorted(values(self._shell_output(" ".join([*probes, "wait"])), "silent"))
+
+
+def require_supported_release(host, own, outdated):
+    """Raise OutdatedError if the host needs an upgrade by release 0.3. `outdated` is the output of READ_OUTDATED."""
+    if "host" in outdated:
+        raise OutdatedError(f"{host} still has the configuration of release 0.1 or 0.2", "run site.yml on all hosts")
+    # An external CA may issue all certificates. If the controller has a client CA, the host only has to receive it.
+    if "ca" in outdated and own["tls_provider"] == "internal" and not has_client_ca(str(own["tls_folder"])):
+        raise OutdatedError(f"{host} uses a single CA for members and clients", SINGLE_CA_STEP)
 
 
 def require_own_secrets(own):

@@ -101,9 +101,7 @@ def add_program(arguments, program):
         arguments["absent_units"] += units
         arguments["absent_paths"] += paths
         return
-    arguments["programs"].append(
-        {"name": name, "files": collection.folder_of(name), "commands": [command] if command else []}
-    )
+    arguments["programs"].append({"name": name, "files": collection.folder_of(name)})
     arguments["files"] += files
     if units:
         first, *others = units

@@ -54,7 +54,7 @@ def environment(text: str) -> dict[str, str]:
 def known_address(note: str, bootstrap: str) -> str:
     """Return the host's recorded cluster address, or an empty string if there is none.
 
-    note is the address saved at the end of site.yml. Hosts deployed by earlier releases fall back to etcd's bootstrap settings.
+    note is the address saved at the end of site.yml. Until then, the address in etcd's bootstrap settings is used.
     """
     url = environment(bootstrap).get("ETCD_INITIAL_ADVERTISE_PEER_URLS", "")
     return note.strip() or urlsplit(url.partition(",")[0]).hostname or ""

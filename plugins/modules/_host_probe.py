@@ -317,9 +317,7 @@ managed:
     rules_drifted: {description: Whether the active firewall rules differ from the rules file., type: bool}
     foreign_policy: {description: Whether an unmanaged C(/usr/sbin/policy-rc.d) exists., type: bool}
     watchdog: {description: Whether O(watchdog_device) is present and in use., type: dict}
-    has_patroni: {description: Whether Patroni is configured., type: bool}
     tuning: {description: The tuning settings last applied by the C(patroni) role., type: dict}
-    legacy_authentication: {description: Whether PostgreSQL still accepts client certificates issued by release 0.1., type: bool}
 """
 
 import contextlib
@@ -362,7 +360,6 @@ MARKERS = (
 # Matches the collection's policy and the one left behind by an interrupted package installation.
 OWN_POLICY = re.compile(r"#!/bin/sh\n(# Managed by Ansible \(holdfast|exit 101\n\Z)")
 COMPARE_RULES = "/usr/local/lib/holdfast/firewall-stands"
-LEGACY_RULE = "hostssl replication replicator 127.0.0.1/32 scram-sha-256 clientcert=verify-ca"
 # sys/timex.h
 _STA_UNSYNC = 0x0040
 _TIMEX_STATUS_OFFSET = 5 * ctypes.sizeof(ctypes.c_long)
@@ -663,9 +660,7 @@ def managed(etc, tls_dir, watchdog_device):
         "rules_drifted": bool(rules) and os.path.exists(COMPARE_RULES) and finished([COMPARE_RULES]).returncode != 0,
         "foreign_policy": bool(policy) and not OWN_POLICY.match(policy),
         "watchdog": watchdog.inspect(watchdog_device),
-        "has_patroni": os.path.exists(os.path.join(etc, "patroni/config.yml")),
         "tuning": json.loads(read_text(os.path.join(etc, "holdfast/tuning.json")) or "{}"),
-        "legacy_authentication": LEGACY_RULE in read_text(os.path.join(etc, "patroni/config.yml")),
     }
 
 

@@ -15,6 +15,7 @@ author: The holdfast.persistence authors (@holdfast)
 description:
   - This module is private to the collection. It can change or be removed in any release.
   - A host that has never been configured passes the check, unless the playbook would delete a service that is running there.
+  - Rejects a host that has to be upgraded with release 0.3 first.
   - An interrupted release upgrade can break Python on a host, so this action plugin uses only the shell.
 options:
   playbook:

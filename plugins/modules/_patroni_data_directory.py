@@ -257,7 +257,7 @@ def undo_bootstrap(module: AnsibleModule) -> None:
 
 def digest(paths: list[str]) -> str:
     """Return a combined digest of the files, skipping missing ones."""
-    # Release 0.2 wrote this value to config.yml. Changing the algorithm would reload Patroni on every host during an upgrade.
+    # This value is written to config.yml. Changing the algorithm would reload Patroni on every host during an upgrade.
     contents = [_read(*os.path.split(path)) for path in paths if path and os.path.exists(path)]
     checksums = sorted(hashlib.sha1(content, usedforsecurity=False).hexdigest() for content in contents)
     return hashlib.sha256("".join(checksums).encode()).hexdigest()

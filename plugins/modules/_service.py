@@ -119,10 +119,4 @@ deferred:
   elements: dict
   returned: success
   sample: [{name: example.service, restart_on: [/etc/example.conf]}]
-called:
-  description: Legacy helper programs that are still in use. They can be deleted once no unit references them.
-  type: list
-  elements: str
-  returned: success
-  sample: [/usr/local/lib/holdfast/holdfast-backup]
 """

@@ -30,11 +30,6 @@ options:
         description: File contents, keyed by path relative to the program directory. An empty dictionary deletes the program.
         type: dict
         default: {}
-      commands:
-        description: Paths of the program's launcher scripts. These are kept when legacy files are removed.
-        type: list
-        elements: path
-        default: []
   files:
     description: Files and directories to manage. Missing parent directories are created with owner root and mode 0755.
     type: list
@@ -101,31 +96,27 @@ replaced:
 """
 
 import compileall
-import glob
 import os
 import shutil
 import tempfile
 import time
-from collections.abc import Collection, Mapping
-from dataclasses import replace
+from collections.abc import Mapping
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
 
-from ..module_utils.files.content import make_folders, read_text, sync
+from ..module_utils.files.content import make_folders, sync
 from ..module_utils.files.reconcile import FILE, keep_files
 from ..module_utils.kernel.reconcile import keep_settings
 from ..module_utils.programs.disk import read_build
 from ..module_utils.programs.folder import FILE_MODE, Build, diff_of, differences
 from ..module_utils.programs.layout import FOLDER, VERSION, path_of
-from ..module_utils.programs.legacy import CODE, PLACES, Old, old_paths, remains_of
 from ..module_utils.refusal import Refusal
 from ..module_utils.systemd.reconcile import keep_unit
 from ..module_utils.systemd.remove import remove_all
 from ..module_utils.systemd.unit import CLOCK_GRAIN
 
 FOLDER_MODE = 0o755
-UNITS = "/etc/systemd/system"
 
 
 def install(name: str, files: Mapping[str, str]) -> None:
@@ -172,26 +163,6 @@ def clean(name: str) -> None:
             shutil.rmtree(path)
 
 
-def read_old(names: Collection[str]) -> Old:
-    """Find files left by an earlier release. The named programs' units are ignored because they are about to be rewritten."""
-    files, code = {}, []
-    for place in filter(os.path.isdir, PLACES):
-        for entry in os.scandir(place):
-            if entry.is_file(follow_symlinks=False):
-                files[entry.path] = CODE in read_text(entry.path)
-        if os.path.isdir(f"{place}/{CODE}"):
-            code.append(place)
-    possible = old_paths(names) & set(files)
-    texts = [read_text(path) for path in glob.glob(f"{UNITS}/*.service") if stem(path) not in names] if possible else []
-    words = {word for text in texts for word in text.split()}
-    return Old(files, code, possible & words)
-
-
-def stem(path: str) -> str:
-    """Return the name of a unit file without its type."""
-    return os.path.basename(path).rpartition(".")[0]
-
-
 def needs_change(name: str, files: Mapping[str, str], build: Build) -> bool:
     """Return whether a program differs from its desired state."""
     if files:
@@ -206,10 +177,6 @@ def keep_folders(module: AnsibleModule) -> dict[str, Any]:
     if blockers := [build.blocker for build in builds.values() if build.blocker]:
         raise Refusal(f"{'; '.join(blockers)}. Nothing was changed.")
     changing = [name for name, files in desired_items.items() if needs_change(name, files, builds[name])]
-    commands = [path for element in module.params["programs"] for path in element["commands"]]
-    old = read_old(desired_items) if desired_items else Old({}, [], set())
-    remains = remains_of(desired_items, commands, old)
-    later = [path for path in remains_of(desired_items, commands, replace(old, called=())) if path not in remains]
     if not module.check_mode:
         for name in changing:
             if desired_items[name]:
@@ -221,8 +188,6 @@ def keep_folders(module: AnsibleModule) -> dict[str, Any]:
     return {
         "changed": bool(changing),
         "replaced": changing,
-        "remains": remains,
-        "called": later,
         "diff": [{"prepared": diff_of(path_of(name), desired_items[name], builds[name])} for name in changing],
     }
 
@@ -261,13 +226,11 @@ def run(module: AnsibleModule) -> dict[str, Any]:
         time.sleep(CLOCK_GRAIN)
     versions = [f"{path_of(name)}/{VERSION}" for name in folders["replaced"]]
     units, deferred = keep_units(module, [*files["changed_paths"], *versions])
-    remains = remove_all(module, [], folders["remains"])
-    changes = [part for part in (removed, kernel, *units.values(), remains) if part["changed"]]
+    changes = [part for part in (removed, kernel, *units.values()) if part["changed"]]
     return {
         "changed": bool(folders["changed"] or files["changed"] or changes),
         "changed_paths": files["changed_paths"],
         "replaced": folders["replaced"],
-        "called": folders["called"],
         "units": {name: {key: unit[key] for key in ("state", "actions", "reasons")} for name, unit in units.items()},
         "deferred": deferred,
         "diff": [*folders["diff"], *files["diff"], *(part["diff"] for part in changes)],
@@ -287,7 +250,6 @@ def main() -> None:
     program = {
         "name": {"type": "str", "required": True},
         "files": {"type": "dict", "default": {}},
-        "commands": {"type": "list", "elements": "path", "default": []},
     }
     module = ServiceModule(
         argument_spec={

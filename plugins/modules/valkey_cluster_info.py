@@ -87,7 +87,7 @@ agree:
   type: bool
   sample: true
 key_count:
-  description: Total number of keys on all reachable primaries. The former name C(keys) is deprecated.
+  description: Total number of keys on all reachable primaries.
   version_added: 0.2.0
   returned: always
   type: int
@@ -168,7 +168,7 @@ nodes:
       description: Replication lag in bytes. Null if the replica or its primary is unreachable.
       type: int
     key_count:
-      description: Number of keys. The former name C(keys) is deprecated.
+      description: Number of keys.
       version_added: 0.2.0
       type: int
     used_memory:
@@ -200,7 +200,7 @@ def main() -> None:
         module.fail_json(msg=str(error))
     # In a template, `.keys` resolves to the dict method.
     for reported in (result, *result["nodes"]):
-        reported["key_count"] = reported["keys"]
+        reported["key_count"] = reported.pop("keys")
     module.exit_json(changed=False, **result)
 
 

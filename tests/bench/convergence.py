@@ -37,8 +37,8 @@ def objects(users: int, databases: int = 1) -> dict[str, Any]:
 
 
 def site(tree: Tree, *, changes: bool = False, **variables: Any) -> Cost:
-    """Run site.yml. Earlier commits have a cache that skips the roles unless site_all_tiers is set."""
-    return measure(tree, "site", changes=changes, site_all_tiers=True, **variables)
+    """Run site.yml."""
+    return measure(tree, "site", changes=changes, **variables)
 
 
 def cases(tree: Tree, hosts: int, large_runs: int) -> Iterator[tuple[str, Cost]]:

@@ -144,11 +144,6 @@ def test_switchover_is_not_drift(lab: Lab) -> None:
     assert lab.play("site").changes == {}
 
 
-def test_options_of_the_removed_cache_are_accepted_with_a_warning(lab: Lab) -> None:
-    done = lab.play("site", "--tags", "etcd", site_all_tiers=True)
-    assert any("site_all_tiers" in str(result.get("deprecations")) for _host, _task, result in done.results)
-
-
 def test_check_reports_missing_modified_and_outdated_programs(lab: Lab) -> None:
     def findings() -> dict[str, str]:
         text = lab.play("check", check_format="json", check_fail_on="none").stdout

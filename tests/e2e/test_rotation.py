@@ -82,7 +82,6 @@ def test_ca_is_replaced_in_three_steps(lab: Lab) -> None:
             files = ["ca.crt", "ca.key", "clients", "clients-ca.crt", "clients-ca.key", "hosts"]
             assert sorted(path.name for path in (lab.secrets / "tls").iterdir()) == files
         unchanged(lab)
-        # A cluster without a separate client CA gets a warning until the last step.
         check(lab, "warning" if step == "finish" else "critical")
 
 

@@ -1,14 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Clusters that versions 0.1 and 0.2.0 installed are upgraded without client errors.
+"""A cluster that the previous minor release installed is upgraded without client errors.
 
-HOLDFAST_FROM selects another commit of 0.1. The checkout must have the history that contains it.
+HOLDFAST_FROM selects another commit. The checkout must have the history that contains it.
 """
 
 from __future__ import annotations
 
 import os
 import subprocess
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -17,8 +16,8 @@ from harness.lab import Lab
 from harness.readiness import wait_for_postgresql, wait_for_valkey
 from harness.snapshots import Snapshot, create_hosts, wait_until_booted
 
-# The last commit with everything that docs/upgrade.md describes for 0.1, including the agents' shared code directory.
-FROM = os.environ.get("HOLDFAST_FROM") or "524383ea"
+# Release 0.3.
+FROM = os.environ.get("HOLDFAST_FROM") or "1dde22a7"
 
 
 def export_earlier_version(revision: str) -> Path:
@@ -61,7 +60,6 @@ def wait_for_cluster(lab: Lab) -> None:
 EARLIER = Snapshot(
     "earlier-version", prepare=install_earlier_version, ready=wait_for_cluster, environment={"HOLDFAST_FROM": FROM}
 )
-RELEASE_0_2 = replace(EARLIER, name="release-0-2", environment={"HOLDFAST_FROM": "d676b789"})
 
 
 def postmasters(lab: Lab) -> dict[str, str]:
@@ -69,44 +67,15 @@ def postmasters(lab: Lab) -> dict[str, str]:
 
 
 @pytest.mark.snapshot(EARLIER)
-def test_upgrade_and_migration_to_a_separate_client_ca_under_load(lab: Lab) -> None:
-    client_ca = lab.secrets / "tls/clients-ca.crt"
-    assert not client_ca.exists()
-    workload.data(lab)
-    (original_ca,), before = workload.authorities(lab), postmasters(lab)
-    with workload.applications(lab):
-        lab.play("site")
-    assert workload.authorities(lab) == [original_ca]
-    assert postmasters(lab) == before
-    workload.unchanged(lab)
-    # reserved_connections is new since 0.1 and needs a restart, which check.yml reports as a warning.
-    workload.check(lab, "critical")
-
-    for step in ("begin", "switch", "finish"):
-        with workload.applications(lab):
-            lab.play("rotate_certificates", rotate_certificates_ca=step)
-    assert original_ca not in workload.authorities(lab)
-    assert original_ca in client_ca.read_text()
-    workload.check(lab, "critical")
-
-
-@pytest.mark.snapshot(RELEASE_0_2)
-def test_upgrade_from_0_2_0_under_load_restarts_no_database_server(lab: Lab) -> None:
+def test_upgrade_under_load_restarts_no_database_server(lab: Lab) -> None:
     def servers() -> list[object]:
         return [postmasters(lab), *(host.check_output("pgrep valkey-server") for host in lab.hosts.values())]
 
     workload.data(lab)
-    before, cache = servers(), "/var/lib/holdfast/settled.json"
-    lab.hosts["node1"].check_output(f"touch {cache}")
+    authorities, before = workload.authorities(lab), servers()
     with workload.applications(lab):
         lab.play("site")
     assert servers() == before
-    assert not lab.hosts["node1"].file(cache).exists
+    assert workload.authorities(lab) == authorities
     workload.unchanged(lab)
-    # pg_stat_statements is loaded at the next planned restart.
-    assert "pg_stat_statements is not active" in lab.play("status", status_queries=True).stdout
-    lab.play("update", "--tags=patroni", update_packages=False)
-    assert (
-        lab.sql("SELECT count(*) > 0 FROM pg_stat_statements; SHOW max_wal_size; SHOW random_page_cost") == "t\n2GB\n4"
-    )
     workload.check(lab)

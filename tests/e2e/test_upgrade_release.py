@@ -80,7 +80,7 @@ def test_interrupted_upgrade_resumes_and_loses_no_write(lab: Lab) -> None:
     started = time.time()
     with (
         Ledger.pooled(lab, clients=CLIENTS, pause=0.1) as ledger,
-        valkey_load.Load(7001, workload.KEYS, workload.valkey_access(lab), pause=workload.VALKEY_PAUSE) as cluster,
+        valkey_load.Load(7001, workload.KEYS, lab.valkey_login, pause=workload.VALKEY_PAUSE) as cluster,
     ):
         cut_power_during_unpacking(lab)
         generator = seeded_random()

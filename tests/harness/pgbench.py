@@ -66,13 +66,6 @@ class Pgbench:
         )
         return sum(map(int, re.findall(r"actually processed: (\d+)", done.stdout)))
 
-    @staticmethod
-    def throughput(lab: Lab, seconds: int) -> float:
-        """Return the transactions per second of the default script without a rate limit. Raises CalledProcessError."""
-        command = ["pgbench", "--no-vacuum", f"--client={CLIENTS}", "--protocol=prepared", f"--time={seconds}"]
-        output = subprocess.check_output(command, env=_environment(lab), text=True, timeout=seconds + 120)
-        return float(re.findall(r"tps = ([\d.]+)", output)[0])
-
     def __enter__(self) -> Pgbench:
         command = ["pgbench", "--no-vacuum", f"--client={CLIENTS}", "--jobs=2", f"--time={MAX_SECONDS}", "--log"]
         with self._output.open("wb") as output:

@@ -22,17 +22,9 @@ KEYS = 500
 VALKEY_PAUSE = 0.01
 
 
-def valkey_access(lab: Lab) -> dict[str, Any]:
-    """Return the application's Valkey credentials. A cluster without a separate client CA also requires a certificate."""
-    if (lab.secrets / "tls/clients-ca.crt").exists():
-        return lab.valkey_login
-    certificate, key = lab.client_certificate
-    return {**lab.valkey_login, "client_cert": str(certificate), "client_key": str(key)}
-
-
 def data(lab: Lab) -> None:
     """Load the keys that the Valkey client of `applications` reads. Call this once, before the first `applications` block."""
-    valkey_load.fill(7001, KEYS, 0, valkey_access(lab))
+    valkey_load.fill(7001, KEYS, 0, lab.valkey_login)
 
 
 @contextmanager
@@ -55,7 +47,7 @@ def applications(lab: Lab, *, logins: bool = True, connect_timeout: int = 30) ->
         Ledger.pooled(lab, prepared=prepared, pause=0.1) as pooled,
         Pgbench(lab, "prepared" if prepared else "simple", script="tpcb-like", rate=80) as pgbench,
         Ledger(log_in, pause=0.2, reconnect=True, table="ledger_logins") as reconnecting,
-        valkey_load.Load(7001, KEYS, valkey_access(lab), pause=VALKEY_PAUSE) as cluster,
+        valkey_load.Load(7001, KEYS, lab.valkey_login, pause=VALKEY_PAUSE) as cluster,
     ):
         yield
     print(

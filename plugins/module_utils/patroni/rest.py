@@ -35,9 +35,9 @@ class UntrustedError(PatroniError):
 
 
 def login_of(config: Mapping[str, Any]) -> str:
-    """Return the current or upcoming USER:PASSWORD for write requests, or an empty string if none is configured."""
+    """Return USER:PASSWORD for write requests, or an empty string if none is configured."""
     found = (config.get("restapi") or {}).get("authentication") or {}
-    return f"{found['username']}:{found['password']}" if found else str((config.get("ctl") or {}).get("auth") or "")
+    return f"{found['username']}:{found['password']}" if found else ""
 
 
 class Client:

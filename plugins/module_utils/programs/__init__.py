@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Installation of the collection's agents and commands, and cleanup of files from earlier releases."""
+"""Installation of the collection's agents and commands."""

@@ -175,8 +175,7 @@ def _one_authority(hosts: Iterable[Model]) -> Iterator[Finding]:
             ", ".join(open_to_clients),
             "members and clients share a CA, so etcd, Patroni and the Valkey cluster bus accept application certificates",
             "separate internal and client CAs",
-            "To add a client CA without downtime, run rotate_certificates.yml three times, with rotate_certificates_ca set to "
-            "begin, switch and finish. With `tls_provider: own`, put the client CA in clients-ca.crt.",
+            "Put a separate client CA in clients-ca.crt in tls_folder, and run site.yml.",
         )
 
 

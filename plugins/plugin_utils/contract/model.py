@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Playbook specifications: options, included playbooks and renamed variables. No I/O."""
+"""Playbook specifications: options and included playbooks. No I/O."""
 
 from __future__ import annotations
 
@@ -27,7 +27,6 @@ class Contract:
     summary: str
     description: tuple[str, ...]
     options: Mapping[str, Mapping[str, Any]]
-    renamed: Mapping[str, str]
     includes: tuple[str, ...]
     tags: frozenset[str]
     needs: tuple[tuple[str, ...], ...]
@@ -52,7 +51,6 @@ def read(playbook: str, content: Mapping[str, Any]) -> Contract:
         summary=main["short_description"],
         description=tuple(main["description"]),
         options=main["options"],
-        renamed=content.get("renamed", {}),
         includes=tuple(content.get("includes", ())),
         tags=frozenset(content.get("tags", ())),
         needs=tuple(map(tuple, content.get("needs", ()))),

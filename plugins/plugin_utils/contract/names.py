@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping
 
-from ..preflight.variables import FORMER, nearest
+from ..preflight.variables import nearest
 from .model import HELP, Contract, whole
 
 # Minimum similarity for treating a name as a misspelling of a known one. A single missing, extra or wrong letter
@@ -40,7 +40,6 @@ def refusals(
     contracts: all playbook contracts. role_options: the variables declared by each role. mine: the operator's custom variables.
     """
     options = {name for playbook in called or contracts for name in whole(playbook, contracts)} | {HELP}
-    renamed = {old: new for contract in contracts.values() for old, new in contract.renamed.items()}
     elsewhere = {name: playbook for playbook, contract in contracts.items() for name in contract.names}
     declared = {name for names in role_options.values() for name in names}
     prefixes = (
@@ -50,11 +49,7 @@ def refusals(
     for name in sorted(set(given) - options - declared - set(mine)):
         if name.startswith("ansible_"):
             continue
-        if name in renamed:
-            yield f"{name} has been renamed to {renamed[name]}. Use the new name"
-        elif name in FORMER:
-            yield f"{name} has been replaced by {FORMER[name]}. Set those variables instead"
-        elif name in elsewhere:
+        if name in elsewhere:
             yield f"{name} applies only to {elsewhere[name]}.yml and has no effect here. Remove it"
         else:
             yield from _unknown(name, options | declared | elsewhere.keys(), prefixes)

@@ -59,10 +59,8 @@ class Facts:
     closed_ports: bool = False
     rules_drifted: bool = False
     foreign_policy: bool = False
-    legacy_authentication: bool = False
     dpkg_interrupted: bool = False
     watchdog: Values = field(default_factory=dict)
-    has_patroni: bool = False
     tuning: Values = field(default_factory=dict)
     # The mount point of each probed path, and the size of each mount point's file system in MiB.
     mounts: Mapping[str, str] = field(default_factory=dict)

@@ -55,10 +55,7 @@ def plan(cluster: Cluster, host: Host) -> Plan:
         "other_endpoints": [endpoint for endpoint in endpoints if endpoint != client_url],
         "possible_endpoints": unique([*endpoints, *(url(address, host.ports["etcd_client"]) for address in former)]),
         "profile": host["cluster_timings"][host["etcd_timing"]]["etcd"],
-        # All member certificates have included this name since the internal CA was separated from the client CA.
-        "required_peer_name": host["etcd_peer_name"]
-        if host["tls_provider"] == "own"
-        else secrets.if_separate_cas(ETCD_PEER_NAME, ""),
+        "required_peer_name": host["etcd_peer_name"] if host["tls_provider"] == "own" else ETCD_PEER_NAME,
         "access": {
             "root_password": secrets.password("etcd_root"),
             # An interrupted rotation can leave one of these in force.

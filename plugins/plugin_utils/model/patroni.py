@@ -13,6 +13,7 @@ from ...module_utils.postgresql import defaults
 from ...module_utils.postgresql.sql import session_options
 from ...module_utils.refusal import Refusal
 from ..applications.pool_names import READ_ONLY_SUFFIX, SESSION_SUFFIX
+from ..outdated import REMOVED_WORKLOAD, OutdatedError
 from ..urls import uri_host, url
 from . import boot, etcd, extensions, secrets, tuning
 from .cluster import (
@@ -131,7 +132,6 @@ def plan(cluster: Cluster, host: Host) -> Plan:
         "candidates": candidates,
         "logical_slots": logical_slots(host),
         "wal_path": host.wal_dir,
-        "has_legacy_members": any(one.facts and one.facts.legacy_authentication for one in cluster.hosts.values()),
         "database_names": names(host.declared.lists["patroni_databases"]),
         "generated_users": [name for name, reference in passwords.items() if reference[secrets.KEY] == "generated"],
     }
@@ -148,7 +148,7 @@ def plan(cluster: Cluster, host: Host) -> Plan:
 def _configuration(cluster: Cluster, host: Host, facts: Facts) -> Plan:
     postgresql, port = host["cluster_platform"]["postgresql"], host.ports["postgresql"]
     workload = _workload(cluster, host)
-    tuned, workers = tuning.parameters(_machine(host, facts), workload), _workers(cluster, workload)
+    tuned, workers = tuning.parameters(_machine(host, facts), workload), _workers(cluster)
     dynamic = _dynamic(host, _cluster_parameters(host, int(workers.value), without=tuned))
     local = _local_parameters(host, tuned)
     given = {**_declared_parameters(host), **_member_parameters(host)}
@@ -157,9 +157,6 @@ def _configuration(cluster: Cluster, host: Host, facts: Facts) -> Plan:
         for name, one in {**tuned, "max_worker_processes": workers}.items()
     }
     standby = {"port": port, "create_replica_methods": ["copy_site"], **host["patroni_standby_cluster"]}
-    # In release 0.1, members send each other neither user certificates nor a password. An existing cluster first starts sending
-    # both and requires them only once all hosts do (demand.yml), so an interrupted run cannot lock out a member.
-    strict = not facts.legacy_authentication or bool(host.variables.get("__patroni_strict"))
     moved = cluster.former_addresses
     peers = {
         name: one for name, one in cluster.addresses(host, "postgresql").items() if name not in (*moved, host.name)
@@ -173,8 +170,7 @@ def _configuration(cluster: Cluster, host: Host, facts: Facts) -> Plan:
         "tuning": {"workload": workload, "workers": workers.value, "reasons": reasons},
         "enables_watchdog": host["patroni_watchdog"] == "required" and facts.watchdog.get("owner") != "postgres",
         "all_parameters": {**dynamic["postgresql"]["parameters"], **local},
-        "hba_rules": _hba(cluster, host, strict),
-        "strict": strict,
+        "hba_rules": _hba(cluster, host),
         "member_networks": _networks(cluster, host, "postgresql"),
         "certificate": host.tls("postgresql.pem"),
         "uri_host": uri_host(host.address),
@@ -304,20 +300,22 @@ def _dynamic(host: Host, parameters: Plan) -> Plan:
 
 def _workload(cluster: Cluster, host: Host) -> str:
     """Return the workload profile. With `auto`, an existing cluster keeps its profile and a new one gets `oltp`."""
-    if host["patroni_workload"] != "auto":
-        return str(host["patroni_workload"])
     members = [name for name in cluster.group("postgresql") if name not in host["cluster_hosts_down"]]
     observed = [host.facts, *(cluster.hosts[name].facts for name in members)]
-    if recorded := [facts.tuning["workload"] for facts in observed if facts and facts.tuning]:
-        return str(recorded[0])
-    # A member that was not probed, as with --limit, may belong to an existing cluster.
-    return "oltp" if all(facts and not facts.has_patroni for facts in observed) else tuning.LEGACY
+    recorded = [str(facts.tuning["workload"]) for facts in observed if facts and facts.tuning]
+    profiles = recorded if host["patroni_workload"] == "auto" else [str(host["patroni_workload"])]
+    # Release 0.3 also recorded the removed profile on a member that was added with --limit. Such a member adopts the cluster's.
+    supported = [workload for workload in profiles if workload != REMOVED_WORKLOAD]
+    if profiles and not supported:
+        raise OutdatedError(
+            f"PostgreSQL still uses the {REMOVED_WORKLOAD} tuning profile",
+            "set patroni_workload to oltp, mixed or olap, and run site.yml",
+        )
+    return next(iter(supported), "oltp")
 
 
-def _workers(cluster: Cluster, workload: str) -> tuning.Tuned:
+def _workers(cluster: Cluster) -> tuning.Tuned:
     """Return the worker count. A replica needs as many as its primary. The count never decreases, so --limit cannot change it."""
-    if workload == tuning.LEGACY:
-        return tuning.Tuned(8, "PostgreSQL default plus extension workers")
     observed = filter(None, (cluster.hosts[name].facts for name in cluster.group("postgresql")))
     needed = (max(tuning.worker_processes(facts.cpus), facts.tuning.get("workers", 0)) for facts in observed)
     return tuning.Tuned(max(needed, default=8), "highest core count seen on any member + 6 + extension workers")
@@ -355,11 +353,11 @@ def _networks(cluster: Cluster, host: Host, group: str) -> list[str]:
     ]
 
 
-def _hba(cluster: Cluster, host: Host, strict: bool) -> list[str]:
+def _hba(cluster: Cluster, host: Host) -> list[str]:
     """Return the lines of pg_hba.conf. The first matching line wins.
 
     An address does not identify a member, because clients arrive from a balancer that may share its host. The name in the
-    certificate does (verify-full). Another site may run an earlier release, whose certificates have host names.
+    certificate does (verify-full). Another site may have been deployed with other tools, so only its CA is checked.
     """
 
     def allow(database: str, user: str, networks: list[str], verify: str) -> list[str]:
@@ -368,7 +366,7 @@ def _hba(cluster: Cluster, host: Host, strict: bool) -> list[str]:
 
     members, backups = _networks(cluster, host, "postgresql"), _networks(cluster, host, "backup")
     applications = [*_networks(cluster, host, "balancer"), *host["patroni_application_networks"]]
-    named, sites = "verify-full" if strict else "verify-ca", host["patroni_replication_networks"]
+    named, sites = "verify-full", host["patroni_replication_networks"]
     # If the collection's exporters are disabled, `monitor` may be an unrelated user.
     reserved = ["postgres", "replicator", "rewinder", "dumper", "restorer", LIMITED, *only(host.monitored, "monitor")]
     return [

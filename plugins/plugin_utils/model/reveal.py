@@ -15,7 +15,6 @@ from typing import Any
 
 from ...module_utils.files.content import sync
 from ...module_utils.refusal import Refusal
-from ...module_utils.tls.ca import digests
 from .secrets import KEY
 from .variables import Variables
 
@@ -133,8 +132,3 @@ class Secrets:
     def _listing(self, _reference: Mapping[str, Any]) -> list[str]:
         files = (path for path in self._directory.glob("[!.]*") if path.is_file())
         return sorted(path.name for path in files if path.suffix not in (".next", ".previous"))
-
-    def _if_separate_cas(self, reference: Mapping[str, Any]) -> Any:
-        paths = (Path(self._variables["tls_folder"], name) for name in ("ca.crt", "clients-ca.crt"))
-        found = [set(digests(path.read_text(encoding="utf-8"))) for path in paths if path.is_file()]
-        return reference["then" if len(found) == 2 and found[0].isdisjoint(found[1]) else "otherwise"]

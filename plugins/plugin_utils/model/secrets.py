@@ -49,11 +49,6 @@ def listing() -> Plan:
     return {KEY: "listing"}
 
 
-def if_separate_cas(then: Any, otherwise: Any) -> Plan:
-    """Return a reference to one of two values, depending on whether the internal CA and the client CA are fully separate."""
-    return {KEY: "if_separate_cas", "then": then, "otherwise": otherwise}
-
-
 def user_passwords(host: Host, users: str, prefix: str) -> dict[str, Plan]:
     """Return a password reference for each user in a list variable. Passwords not set in the inventory are generated."""
     return {

@@ -9,8 +9,6 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import NamedTuple
 
-LEGACY = "legacy"
-
 
 @dataclass(frozen=True)
 class Machine:
@@ -52,12 +50,12 @@ def worker_processes(cpus: int) -> int:
 
 
 def parameters(machine: Machine, workload: str) -> dict[str, Tuned]:
-    """Return the parameters of one member. workload is oltp, mixed, olap, or LEGACY for the values of release 0.2."""
-    legacy = workload == LEGACY
-    profile, memory, cpus = _PROFILES["oltp" if legacy else workload], machine.memory, machine.cpus
+    """Return the parameters of one member. workload is oltp, mixed or olap."""
+    profile, memory, cpus = _PROFILES[workload], machine.memory, machine.cpus
     sorts = max(1, machine.connections // profile.sharing)
     query = Tuned(_within(1, cpus // 2, profile.workers), f"half of {cpus} cores, 1 to {profile.workers}")
-    found = {
+    vacuums = _within(3, cpus // 4, 12)
+    return {
         "shared_buffers": Tuned(f"{max(128, memory // 4)}MB", f"1/4 of {memory} MiB of memory"),
         "effective_cache_size": Tuned(
             f"{max(128, memory // 2)}MB", "half of the memory; other services may need the rest"
@@ -66,16 +64,9 @@ def parameters(machine: Machine, workload: str) -> dict[str, Tuned]:
         "work_mem": _size(
             4, memory // 4 // sorts, profile.work_mem, f"1/4 of the memory, divided among {sorts} concurrent sorts"
         ),
-        "max_parallel_workers": Tuned(_within(2, cpus, 8), "one per core, with a minimum of 2 and a maximum of 8"),
+        "max_parallel_workers": Tuned(_within(2, cpus, 1024), "one per core, with a minimum of 2"),
         "max_parallel_workers_per_gather": query,
         "max_parallel_maintenance_workers": query,
-    }
-    if legacy:
-        return found
-    vacuums = _within(3, cpus // 4, 12)
-    return {
-        **found,
-        "max_parallel_workers": Tuned(_within(2, cpus, 1024), "one per core, with a minimum of 2"),
         "autovacuum_max_workers": Tuned(vacuums, f"1/4 of {cpus} cores, 3 to 12"),
         "autovacuum_work_mem": _size(
             32, memory // 16 // vacuums, 1024, f"1/16 of the memory, divided among {vacuums} workers"

@@ -48,11 +48,6 @@ _DEFAULT_SECRETS = frozenset(
 
 _SECRET_NAME = re.compile(r"(^|_)(password|passphrase|secret|token)$")
 
-# Variables from earlier releases and their replacements.
-FORMER = {
-    "cluster_client_certificates": "patroni_client_certificates, pgbouncer_client_certificates and valkey_client_certificates",
-}
-
 # The keys that ArgumentSpecValidator supports. All other keys are documentation.
 _VALIDATOR_KEYS = (
     "type",
@@ -87,15 +82,6 @@ def unknown_variables(inventory: Inventory) -> Iterator[Problem]:
             if name in collection.options:
                 option = collection.options[name]
                 yield from _unknown_keys(host, name, host.value(name), option)
-            elif name in FORMER:
-                yield Problem(
-                    rule="unknown_variable",
-                    hosts=(host.name,),
-                    subject=name,
-                    found="an obsolete variable from an earlier release",
-                    allowed=FORMER[name],
-                    remedy="Remove the old variable. To override the defaults, use the new variables.",
-                )
             elif name in collection.fixed:
                 yield Problem(
                     rule="fixed_variable",

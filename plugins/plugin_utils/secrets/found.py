@@ -78,7 +78,6 @@ def secrets(files: Mapping[str, str], valkey_users: Iterable[str] = ()) -> dict[
 def _patroni(text: str) -> Pairs:
     settings = safe_load(text)
     yield "etcd_patroni", settings["etcd3"].get("password")
-    # Releases before 0.2 have no REST API password.
     yield "patroni", settings.get("restapi", {}).get("authentication", {}).get("password")
     logins = settings["postgresql"]["authentication"]
     for section in ("superuser", "replication", "rewind"):

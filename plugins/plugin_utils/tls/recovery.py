@@ -34,7 +34,7 @@ def recover(folder: str, host: str, pems: Mapping[str, str], terms: Terms) -> li
         members = read_authority(f"{host}:ca.crt", pems["ca.crt"].encode(), None)
         both = read_authority(f"{host}:both-ca.crt", pems.get("both-ca.crt", pems["ca.crt"]).encode(), None)
         others = tuple(certificate for certificate in both.certificates if certificate not in members.certificates)
-        # If a single CA signed for both members and clients, it is the previous CA for both.
+        # If a single external CA signed for both members and clients, it is the previous CA for both.
         clients = Authority(others) if others else members
         # Write the internal CA last, as store.py does, so that an interrupted run can be resumed.
         return [*missing, *_trust(folder, CLIENTS, clients, terms), *_trust(folder, MEMBERS, members, terms)]

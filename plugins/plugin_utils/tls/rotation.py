@@ -4,9 +4,6 @@
 A rotation adds these files to the layout in store.py: rotation.json (the current step), ca.key.next (the key of the new CA, whose
 certificate is already in ca.crt), ca.key.previous and ca.crt.previous (the old CA, kept while it is still trusted), and the equivalents
 for clients-ca. Every change is an atomic write or rename, so an interrupted run is completed by repeating the step.
-
-Earlier releases used a single CA for members and clients. That CA becomes the client CA, so client certificates stay valid, and a new
-internal CA is created.
 """
 
 from __future__ import annotations
@@ -31,7 +28,18 @@ from .certificates import (
     parse_authority,
 )
 from .steps import STATE_FILE, State, prove, refusal, take
-from .store import CLIENTS, KINDS, MEMBERS, locked, read_authority, read_if_there, read_key, read_rotation, write_whole
+from .store import (
+    CLIENTS,
+    KINDS,
+    MEMBERS,
+    locked,
+    read_authority,
+    read_if_there,
+    read_key,
+    read_rotation,
+    require_client_ca,
+    write_whole,
+)
 
 # Lifetime of the probe certificates used to test which CAs a server trusts.
 PROOF_DAYS = 1
@@ -80,8 +88,6 @@ class Rotation:
             taken = take(state, step, self._now)
             if taken != state:
                 self._do(f"start the {step} step", STATE_FILE, taken.to_json().encode())
-            if step == "begin":
-                authorities = self._separate(authorities)
             acts = {"leaves": lambda *_: None, "begin": self._begin, "switch": self._switch, "finish": self._finish}
             for name, authority in authorities.items():
                 acts[step](name, authority)
@@ -107,20 +113,6 @@ class Rotation:
                     self._delete(name + ".crt.previous")
                 self._delete(STATE_FILE)
             return Taken(proven, tuple(self._texts))
-
-    def _separate(self, authorities: dict[str, Authority]) -> dict[str, Authority]:
-        """Return the CAs to replace. A previously shared CA is kept as the client CA."""
-        members, clients = authorities[MEMBERS], authorities.get(CLIENTS)
-        if members.key is None:
-            return authorities
-        if clients is None:
-            self._do("keep the existing CA as the client CA", CLIENTS + ".key", passphrase.stored(members.key))
-            self._do(
-                "trust the existing CA for client connections", CLIENTS + ".crt", certificate_pem([members.signing])
-            )
-        if clients is None or belongs(clients.signing, members.key):
-            return {MEMBERS: members}
-        return authorities
 
     def _begin(self, name: str, authority: Authority) -> None:
         path = self._path(name + ".key.next")
@@ -157,15 +149,15 @@ class Rotation:
             self._do(f"stop trusting the old CA for {OWNERS[name]}", name + ".crt", certificate_pem(kept))
 
     def _authorities(self) -> dict[str, Authority]:
-        """Return the CAs by name. A directory from an earlier release has no client CA."""
+        """Return the CAs by name."""
+        require_client_ca(self._folder)
         found = {}
         for name in (MEMBERS, CLIENTS):
             path = self._path(name + ".crt")
             certificate = read_if_there(path)
-            if certificate is not None:
-                found[name] = read_authority(path, certificate, read_if_there(self._path(name + ".key")))
-        if MEMBERS not in found:
-            raise Refusals([f"{self._path('ca.crt')} is missing, so there is nothing to rotate. Run site.yml first."])
+            if certificate is None:
+                raise Refusals([f"{path} is missing, so there is nothing to rotate. Run site.yml first."])
+            found[name] = read_authority(path, certificate, read_if_there(self._path(name + ".key")))
         return found
 
     def _path(self, name: str) -> str:
@@ -208,8 +200,7 @@ def strangers(
 
         members, clients = proof(MEMBERS), proof(CLIENTS)
         if state.step == "begin":
-            # Client-facing servers also trust the internal CA, so probe with that if the client CA is unchanged.
-            pems = {"trusted": members, "clients_trusted": clients or members}
+            pems = {"trusted": members, "clients_trusted": clients}
         else:
             pems = {"distrusted": members, "clients_distrusted": clients}
         return state, {kind: pem for kind, pem in pems.items() if pem}

@@ -2,8 +2,7 @@
 """Manage the TLS directory on the controller: read certificates, issue missing ones, and write files atomically.
 
 The internal CA (ca.key, ca.crt) issues hosts/<host>/<service>.pem. The client CA (clients-ca.key, clients-ca.crt) issues
-clients/<name>.key and clients/<name>.crt, plus any driver-specific formats. A directory from an earlier release has no client CA, so
-its single CA issues everything until the next rotation. See rotation.py for the files added during a rotation.
+clients/<name>.key and clients/<name>.crt, plus any driver-specific formats. See rotation.py for the files added during a rotation.
 """
 
 from __future__ import annotations
@@ -19,6 +18,7 @@ from dataclasses import dataclass, field
 
 from ...module_utils.files.content import sync
 from ...module_utils.refusal import Refusal, Refusals
+from ..outdated import SINGLE_CA_STEP, OutdatedError, has_client_ca
 from . import passphrase, revocation
 from .certificates import (
     Authority,
@@ -124,16 +124,15 @@ class Store:
         return outcome
 
     def _authorities(self, outcome: Outcome) -> tuple[Authority | None, Authority | None]:
-        """Return the internal CA and the client CA, which are identical in a directory from an earlier release."""
-        new = not os.path.exists(os.path.join(self._folder, MEMBERS + ".crt"))
-        # Create the internal CA last, so that an interrupted run cannot be mistaken for the single-CA layout of an earlier release.
-        separate = new or os.path.exists(os.path.join(self._folder, CLIENTS + ".crt"))
-        clients = self._authority(CLIENTS, outcome) if separate else None
+        """Return the internal CA and the client CA."""
+        require_client_ca(self._folder)
+        # Create the internal CA last, so that an interrupted run cannot be mistaken for the single-CA layout.
+        clients = self._authority(CLIENTS, outcome)
         members = self._authority(MEMBERS, outcome)
         if members is not None:
             outcome.ca = (read_if_there(os.path.join(self._folder, MEMBERS + ".crt")) or b"").decode()
             outcome.both = certificate_pem(united(members, clients or members)).decode()
-        return members, clients if separate else members
+        return members, clients
 
     def _authority(self, name: str, outcome: Outcome) -> Authority | None:
         key_path, path = os.path.join(self._keys, name + ".key"), os.path.join(self._folder, name + ".crt")
@@ -250,6 +249,14 @@ def keys_in(folder: str) -> list:
     """Return all CA private keys in a directory, including rotation keys. Raises Refusals."""
     paths = [os.path.join(folder, name) for name in KEYS]
     return [read_key(path, found) for path in paths if (found := read_if_there(path)) is not None]
+
+
+def require_client_ca(folder: str) -> None:
+    """Raise Refusals if the directory has the single-CA layout of release 0.1."""
+    members, clients = (os.path.join(folder, f"{name}.crt") for name in (MEMBERS, CLIENTS))
+    if os.path.exists(members) and not has_client_ca(folder):
+        error = OutdatedError(f"{folder} has a single CA for members and clients", SINGLE_CA_STEP)
+        raise Refusals([f"{error}. If {clients} was lost, restore it instead."])
 
 
 def refuse_other_authorities(folder: str, keys: str) -> None:

@@ -209,8 +209,8 @@ def parser() -> argparse.ArgumentParser:
     found.add_argument("--config", default=context.CONFIG)
     commands = found.add_subparsers(required=True, dest="command")
 
-    def add(name, function, aliases=()):
-        command = commands.add_parser(name, aliases=aliases, help=function.__doc__, description=function.__doc__)
+    def add(name, function):
+        command = commands.add_parser(name, help=function.__doc__, description=function.__doc__)
         command.set_defaults(function=function)
         return command
 
@@ -229,8 +229,7 @@ def parser() -> argparse.ArgumentParser:
         "--expire-protected", action="store_true", help="also expire the last usable backup of a previous cluster"
     )
     add("status", status)
-    # The alias is the name in 0.2.0.
-    add("catalog", catalog, ["catalogue"]).add_argument("--deep", action="store_true", help="verify file checksums")
+    add("catalog", catalog).add_argument("--deep", action="store_true", help="verify file checksums")
     add("prune", prune).add_argument("--dry-run", action="store_true", help="show what would be deleted")
     add("verify", verify)
     add("deletions", deletions)

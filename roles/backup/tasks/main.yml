@@ -26,8 +26,3 @@
         jobs: "{{ [] if __backup_paused | default(false) else cluster_plan.backup.jobs }}"
         writable: "{{ cluster_plan.backup.dir if cluster_plan.backup.stores_files else '' }}"
         first_backup: true
-
-    - name: Delete the legacy backup executable
-      holdfast.persistence._service:
-        absent_paths: "{{ __backup_installed.called }}"
-      when: __backup_installed.called | length > 0

@@ -15,5 +15,3 @@
         lines: ["{{ cluster_plan.address }}"]
       - path: /etc/holdfast/cluster.fact
         lines: ['{"postgresql_version": "{{ cluster_plan.platform.postgresql.version }}"}']
-    # Release 0.2 used this cache to skip roles.
-    absent_paths: [/var/lib/holdfast/settled.json]

@@ -21,7 +21,6 @@
       - /run/holdfast
       - /run/holdfast-bytecode
       - "{{ __host_firewall_kept }}"
-      - /var/lib/holdfast/settled.json
       - /etc/systemd/system-preset/10-holdfast.preset
 
 - name: remove | Delete the systemd drop-ins

@@ -181,9 +181,9 @@ argument_specs:
       patroni_workload:
         description:
           - Tuning profile used to derive parameters from the CPU count, memory and disk. See C(docs/settings.md).
-          - V(auto) keeps the current profile of an existing cluster and selects V(oltp) for a new one. V(legacy) uses the values from release 0.2.
+          - V(auto) keeps the current profile of an existing cluster and selects V(oltp) for a new one.
         type: str
-        choices: [auto, oltp, mixed, olap, legacy]
+        choices: [auto, oltp, mixed, olap]
         default: auto
       patroni_storage:
         description: Storage type of the data disk. It is not detected automatically, because virtual disks often report the wrong type.

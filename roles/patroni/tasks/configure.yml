@@ -62,7 +62,7 @@
       - {path: /usr/local/lib/holdfast/watchdog, src: watchdog, mode: "0755"}
       - {path: /usr/local/lib/holdfast/role-changed, src: role-changed, mode: "0755"}
       - {path: /etc/systemd/system/patroni.service.d/holdfast.conf, template: holdfast.conf.j2}
-      # Write this file first, because a member with only config.yml is assumed to predate the tuning profiles.
+      # Write this file first, because a member with only config.yml is assumed to be from release 0.2.
       - {path: /etc/holdfast/tuning.json, content: "{{ cluster_plan.patroni.tuning | to_nice_json }}\n"}
       - path: /etc/patroni/config.yml
         template: config.yml.j2

@@ -6,7 +6,6 @@ argument_specs:
     description:
       - Maintains an internal CA and a client CA on the controller, issues or renews certificates as needed, and installs them on the hosts. Must run after
         P(holdfast.persistence.host#role), which creates the system users.
-      - Clusters deployed with an earlier release use a single CA until C(rotate_certificates.yml) creates a separate client CA.
     author: The holdfast.persistence authors (@holdfast)
     version_added: 0.1.0
     options:

@@ -118,7 +118,7 @@ def test_corrupt_backup_is_reported_by_drill_catalog_and_metric(program: Program
     assert "shard-00000.rdb does not match its SHA-256 checksum" in text
     assert json.loads((program.backups / f"proofs/valkey/{label}.json").read_text())["verdict"] == "failed"
     assert drill_failed(program) == "1"
-    status, text = program("catalogue")  # The name in 0.2.0 still works.
+    status, text = program("catalog")
     assert any(label in json.dumps(finding) for finding in json.loads(text)["findings"]), text
 
 

@@ -13,7 +13,6 @@ import pytest
 import yaml
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.contract import model, names, usage, values
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import definitions
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight import typed
 from hypothesis import given
 from hypothesis import strategies as st
@@ -163,8 +162,7 @@ def test_every_option_is_used() -> None:
     used = {name for file in files for name in re.findall(r"__options\.(\w+)", file.read_text())}
     planners = (ROOT / "plugins/plugin_utils").rglob("*.py")
     used |= {name for file in planners for name in re.findall(r'"(\w+)"', file.read_text())}
-    deprecated = {"site_all_tiers", "site_all_tiers_after"}
-    assert {name for contract in CONTRACTS.values() for name in contract.options} - deprecated <= used
+    assert {name for contract in CONTRACTS.values() for name in contract.options} <= used
 
 
 @pytest.mark.parametrize(
@@ -216,17 +214,6 @@ def test_no_misspelling_of_any_variable_passes(playbook: str, monkeypatch: pytes
 def test_a_misspelt_variable_of_a_role_is_refused_with_the_nearest(playbook: str) -> None:
     (said,) = refused(playbook, "patroni_timming")
     assert "Did you mean patroni_timing" in said
-
-
-@pytest.mark.parametrize(("old", "new"), [pair for c in CONTRACTS.values() for pair in c.renamed.items()])
-def test_an_old_name_answers_with_the_new_one(old: str, new: str) -> None:
-    assert refused("status", old) == [f"{old} has been renamed to {new}. Use the new name"]
-    assert new in definitions.defaults() or any(new in contract.options for contract in CONTRACTS.values())
-
-
-def test_an_old_name_of_a_role_is_answered_with_its_successors() -> None:
-    (said,) = refused("site", "cluster_client_certificates")
-    assert "valkey_client_certificates. Set those variables instead" in said
 
 
 def test_a_variable_of_another_playbook_is_refused() -> None:
@@ -299,9 +286,7 @@ def test_help_names_every_variable_and_its_default(playbook: str) -> None:
 )
 def test_tables_of_documents_give_the_defaults_of_the_contract(path: Path) -> None:
     every = {name: option for contract in CONTRACTS.values() for name, option in contract.options.items()}
-    old = {name for contract in CONTRACTS.values() for name in contract.renamed}
     text = path.read_text()
-    assert [name for name in old if re.search(rf"\b{name}\b", text)] == []
     tables = re.findall(r"^\| Variable[^|\n]*\| Default \|[^\n]*\n\|[-|]+\n((?:\|.*\n)+)", text, re.MULTILINE)
     rows = [row for table in tables for row in re.findall(r"^\| `(\w+)` \| `?([\w.]+)`? \|", table, re.MULTILINE)]
     for name, default in (row for row in rows if row[0] in every):

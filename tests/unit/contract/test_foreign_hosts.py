@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A host is not taken from a cluster of the same name, or from an owner who does not use the collection."""
+"""A host is not taken from a cluster of the same name, or from an owner who does not use the collection, or from release 0.2."""
 
 from __future__ import annotations
 
+import contextlib
 import datetime
+import re
 import socket
 import subprocess
 from collections.abc import Iterator
@@ -24,10 +26,10 @@ STAGING = ["127.0.1.1", "127.0.1.2", "127.0.1.4"]
 
 
 def identify(root: Path, playbook: str, others: list[str], **variables: Any) -> dict[str, Any]:
-    """Run the action for HOST with a real shell. root replaces /etc, and comes first in PATH."""
+    """Run the action for HOST with a real shell. root replaces /etc and /usr/local, and comes first in PATH."""
 
     def execute(script: str) -> dict[str, Any]:
-        command = ["sh", "-c", f"PATH={root}:$PATH; " + script.replace("/etc/", f"{root}/")]
+        command = ["sh", "-c", f"PATH={root}:$PATH; " + re.sub("/etc/|/usr/local/", f"{root}/", script)]
         done = subprocess.run(command, capture_output=True, text=True, check=False)
         return {"rc": done.returncode, "stdout": done.stdout, "stderr": done.stderr}
 
@@ -108,3 +110,77 @@ def test_secrets_of_two_clusters_are_not_deleted(tmp_path: Path) -> None:
     issue("billing", "db2")
     with pytest.raises(AnsibleActionFail, match="also used by the cluster billing"):
         identify(tmp_path, "destroy", PRODUCTION, **variables)
+
+
+RUN_0_3 = r"Nothing was changed\. .* Run release 0\.3 \(commit 1dde22a7\) first"
+HBA_RULE = "hostssl replication replicator 127.0.0.1/32 scram-sha-256 clientcert="
+RELEASE_0_3 = {
+    "holdfast/cluster-name": "orders\n",
+    "holdfast/tuning.json": "{}",
+    "patroni/config.yml": f"/usr/local/lib/holdfast/copy-site\n{HBA_RULE}verify-full",
+    "etcd.pem": "",
+    "ca.crt": "members",
+    "both-ca.crt": "members clients",
+}
+
+
+def write(root: Path, files: dict[str, str | None]) -> None:
+    for name, content in files.items():
+        if content is not None:
+            (root / name).parent.mkdir(parents=True, exist_ok=True)
+            (root / name).write_text(content)
+
+
+@pytest.mark.parametrize("playbook", ["site", "switchover", "destroy"])
+@pytest.mark.parametrize(
+    "differences",
+    [
+        pytest.param({"holdfast/cluster-name": None}, id="0.2"),
+        pytest.param({"holdfast/tuning.json": None}, id="interrupted upgrade from 0.2"),
+        pytest.param({"patroni/config.yml": f"{HBA_RULE}verify-ca"}, id="authentication of 0.1"),
+        pytest.param({"lib/holdfast/ansible_collections/code.py": ""}, id="helpers of 0.1"),
+    ],
+)
+def test_host_of_an_older_release_is_rejected(
+    tmp_path: Path, playbook: str, differences: dict[str, str | None]
+) -> None:
+    write(tmp_path, {**RELEASE_0_3, **differences})
+    with pytest.raises(AnsibleActionFail, match=f"{RUN_0_3}: run site.yml"):
+        identify(tmp_path, playbook, [])
+
+
+@pytest.mark.parametrize(
+    "files",
+    [
+        pytest.param(RELEASE_0_3, id="0.3"),
+        pytest.param({"holdfast/applications": ""}, id="interrupted installation"),
+        pytest.param({"holdfast/x": "", "ca.crt": "members", "standalone.pem": ""}, id="adopted server"),
+        pytest.param({"holdfast/x": "", "patroni/config.yml": "scope: other"}, id="other tools"),
+        pytest.param({**RELEASE_0_3, "holdfast/peers": "", "holdfast/tuning.json": None}, id="drift"),
+    ],
+)
+def test_other_hosts_are_not_taken_for_an_older_release(tmp_path: Path, files: dict[str, str | None]) -> None:
+    write(tmp_path, files)
+    assert not identify(tmp_path, "site", []).get("failed")
+
+
+@pytest.mark.parametrize(
+    ("provider", "members", "clients", "rejected"),
+    [
+        pytest.param("internal", [0], [], True, id="single CA"),
+        pytest.param("internal", [], [], True, id="single CA, and the secrets are lost"),
+        pytest.param("internal", [0, 1], [0], True, id="unfinished migration"),
+        pytest.param("internal", [1], [0], False, id="host missed the last step"),
+        pytest.param("own", [0], [], False, id="external CA"),
+    ],
+)
+def test_only_an_external_ca_may_be_the_single_one(
+    tmp_path: Path, provider: str, members: list[int], clients: list[int], rejected: bool
+) -> None:
+    now = datetime.datetime.now(datetime.UTC)
+    cas = [certificates.make_authority("orders", certificates.make_key(), now, 1) for _number in range(2)]
+    write(tmp_path, {**RELEASE_0_3, "both-ca.crt": "members"})
+    for name, numbers in (("tls/ca.crt", members), ("tls/clients-ca.crt", clients)):
+        write(tmp_path, {name: certificates.certificate_pem([cas[number] for number in numbers]).decode() or None})
+    with pytest.raises(AnsibleActionFail, match=f"{RUN_0_3}: run rotate_") if rejected else contextlib.nullcontext():
+        assert not identify(tmp_path, "site", [], tls_provider=provider, tls_folder=f"{tmp_path}/tls").get("failed")

@@ -10,6 +10,7 @@ import pytest
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import tuning
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.cluster import Facts
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.tuning import Machine
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.outdated import OutdatedError
 from hypothesis import given
 from hypothesis import strategies as st
 from plans import plan
@@ -21,8 +22,8 @@ WORKLOADS = st.sampled_from(["oltp", "mixed", "olap"])
 BARE = Facts(
     "trixie", 65536, 32, mounts={"/var/lib/postgresql": "/", "/wal": "/wal"}, sizes={"/": 1 << 20, "/wal": 20000}
 )
-UNTUNED = replace(BARE, has_patroni=True)
-TUNED = replace(UNTUNED, tuning={"workload": "olap", "workers": 70})
+LEGACY = replace(BARE, tuning={"workload": "legacy", "workers": 8})
+TUNED = replace(BARE, tuning={"workload": "olap", "workers": 70})
 
 
 def numbers(machine: Machine, workload: str) -> dict[str, float]:
@@ -57,7 +58,6 @@ def test_larger_machine_never_gets_less(machine: Machine, workload: str, part: s
         (Machine(2048, 2, 200, 10000), "oltp", [512, 4, 1, 512, 2048, 1.1]),
         (Machine(65536, 16, 200, 500000, "hdd"), "mixed", [16384, 163, 8, 16384, 65536, None]),
         (Machine(1 << 20, 128, 200, 1 << 23), "olap", [262144, 2048, 16, 65536, 262144, 1.1]),
-        (Machine(1 << 20, 128, 200, 1 << 23), "legacy", [262144, 256, 4, None, None, None]),
     ],
 )
 def test_examples(machine: Machine, workload: str, expected: list[float | None]) -> None:
@@ -72,19 +72,22 @@ def test_examples(machine: Machine, workload: str, expected: list[float | None])
     [
         pytest.param((BARE, BARE), "auto", "oltp", 38, id="new cluster"),
         pytest.param((BARE, replace(BARE, cpus=64)), "auto", "oltp", 70, id="highest core count"),
-        pytest.param((UNTUNED, UNTUNED), "auto", "legacy", 8, id="existing cluster"),
-        pytest.param((BARE, UNTUNED), "auto", "legacy", 8, id="new member of an existing cluster"),
-        pytest.param((BARE,), "auto", "legacy", 8, id="other members unknown"),
-        pytest.param((UNTUNED, UNTUNED), "mixed", "mixed", 38, id="on request"),
+        pytest.param((BARE,), "auto", "oltp", 38, id="other members unknown"),
+        pytest.param((LEGACY, LEGACY), "mixed", "mixed", 38, id="on request"),
+        pytest.param((LEGACY, TUNED), "auto", "olap", 70, id="member that 0.3 added with --limit"),
         pytest.param((BARE, TUNED), "auto", "olap", 70, id="new member of a tuned cluster"),
         pytest.param((TUNED,), "auto", "olap", 70, id="limited run"),
-        pytest.param((TUNED, TUNED), "legacy", "legacy", 8, id="rollback"),
     ],
 )
 def test_cluster_changes_only_on_request(facts: tuple[Facts, ...], requested: str, workload: str, workers: int) -> None:
     found = member(*facts, patroni_workload=requested)
     assert (found["tuning"]["workload"], found["all_parameters"]["max_worker_processes"]) == (workload, workers)
-    assert (found["all_parameters"]["max_wal_size"] == "2GB") == (workload == "legacy")
+
+
+@pytest.mark.parametrize("facts", [(LEGACY, LEGACY), (BARE, LEGACY), (LEGACY,)])
+def test_cluster_with_the_legacy_profile_is_rejected(facts: tuple[Facts, ...]) -> None:
+    with pytest.raises(OutdatedError, match=r"legacy tuning profile.*1dde22a7.*set patroni_workload"):
+        member(*facts)
 
 
 def test_wal_is_sized_for_its_own_disk_unless_the_inventory_decides() -> None:

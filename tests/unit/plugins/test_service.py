@@ -53,7 +53,6 @@ def test_absent_program_is_removed_and_no_code_is_sent() -> None:
 def test_command_is_an_executable_file() -> None:
     path = "/usr/local/lib/holdfast/pgbackrest-replica"
     found = arguments({"name": "pgbackrest-replica", "command": path})
-    assert found["programs"][0]["commands"] == [path]
     assert [(file["path"], file["mode"]) for file in found["files"]] == [(path, "0755")]
 
 

@@ -334,10 +334,6 @@ class TestVariables:
         assert problem.subject == "patroni_users[1].pasword"
         assert problem.remedy == "Rename it to password."
 
-    def test_a_name_of_an_earlier_release_is_answered_with_those_of_today(self, sample):
-        problem = sample.variables(cluster_client_certificates=False).only("unknown_variable")
-        assert "pgbouncer_client_certificates and valkey_client_certificates" in problem.allowed
-
     def test_a_variable_that_has_no_effect(self, sample):
         assert sample.variables(cluster_ports={}).rules() == ["fixed_variable"]
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Test comparing an installed program directory with the collection, and detecting files left by earlier releases."""
+"""Test comparing an installed program directory with the collection."""
 
 from __future__ import annotations
 
@@ -8,11 +8,7 @@ from collections.abc import Mapping
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.files.state import Found
 from ansible_collections.holdfast.persistence.plugins.module_utils.programs import folder, layout
-from ansible_collections.holdfast.persistence.plugins.module_utils.programs.legacy import CODE, PLACES, Old, remains_of
-from hypothesis import given
-from hypothesis import strategies as st
 
-LIBRARY = layout.LIBRARY
 PATH = layout.path_of("example")
 
 
@@ -74,65 +70,3 @@ def test_what_no_build_had_is_altered(build: folder.Build, said: str) -> None:
 def test_a_digest_tells_names_from_contents() -> None:
     assert layout.digest_of({"a": "bc"}) != layout.digest_of({"ab": "c"})
     assert layout.digest_of({"a": "b", "VERSION": "1"}) == layout.digest_of({"a": "b", "VERSION": "2"})
-
-
-def old(
-    *files: str, scripts: tuple[str, ...] = (), code: tuple[str, ...] = PLACES, called: tuple[str, ...] = ()
-) -> Old:
-    """What a host of release 0.1 has: files below LIBRARY, of which scripts import nothing."""
-    return Old(
-        {f"{LIBRARY}/{name}": name not in scripts for name in (*files, *scripts)},
-        code,
-        [f"{LIBRARY}/{name}" for name in called],
-    )
-
-
-def test_the_shared_code_stays_for_the_program_that_still_uses_it() -> None:
-    host = old("valkey-respread", "holdfast-backup", scripts=("restore-wal",), code=(LIBRARY,))
-    assert remains_of(["valkey-respread"], [], host) == [f"{LIBRARY}/valkey-respread"]
-    both = remains_of(["valkey-respread", "holdfast-backup"], [], host)
-    assert both == [f"{LIBRARY}/holdfast-backup", f"{LIBRARY}/valkey-respread", f"{LIBRARY}/ansible_collections"]
-
-
-def test_a_program_that_a_timer_calls_stays_with_its_code() -> None:
-    host = old("holdfast-backup", code=(LIBRARY,), called=("holdfast-backup",))
-    assert remains_of(["holdfast-backup"], [], host) == []
-
-
-def test_directory_with_only_obsolete_files_is_removed() -> None:
-    host = old("patroni/patroni-guard", "patroni/patroni-follow", code=(f"{LIBRARY}/patroni",))
-    assert remains_of(["patroni-guard"], [], host) == [f"{LIBRARY}/patroni/patroni-guard"]
-    assert f"{LIBRARY}/patroni" in remains_of(["patroni-guard", "patroni-follow", "patroni-fencing"], [], host)
-
-
-def test_adjacent_scripts_and_paths_still_in_use_are_kept() -> None:
-    host = old(
-        "pgbouncer/pgbouncer-hold",
-        scripts=("pgbouncer/pgbouncer-serve", "pgbouncer/pgbouncer-reload"),
-        code=(f"{LIBRARY}/pgbouncer",),
-    )
-    found = remains_of(["pgbouncer-hold", "pgbouncer-reload"], [f"{LIBRARY}/pgbouncer/pgbouncer-reload"], host)
-    assert found == [f"{LIBRARY}/pgbouncer/pgbouncer-hold", f"{LIBRARY}/pgbouncer/ansible_collections"]
-
-
-def test_a_host_without_an_earlier_release_has_no_remains() -> None:
-    assert remains_of(["patroni-guard"], [], Old({}, ())) == []
-
-
-ENTRIES = st.dictionaries(
-    st.tuples(st.sampled_from(PLACES), st.sampled_from(["one", "two", "three", "script"])).map("/".join), st.booleans()
-)
-
-
-@given(ENTRIES, st.sets(st.sampled_from(["one", "two", "three"])), st.sets(st.sampled_from(PLACES)))
-def test_code_is_kept_while_an_adjacent_file_imports_it(
-    files: dict[str, bool], moved: set[str], code: set[str]
-) -> None:
-    gone = remains_of(moved, [], Old(files, sorted(code)))
-    for path, imports in files.items():
-        place, _slash, name = path.rpartition("/")
-        assert (path in gone) == (name in moved)
-        if imports and name not in moved:
-            assert f"{place}/{CODE}" not in gone and place not in gone
-        if name not in moved:
-            assert place not in gone

@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.files import disk, reconcile
 from ansible_collections.holdfast.persistence.plugins.module_utils.programs import disk as folders
-from ansible_collections.holdfast.persistence.plugins.module_utils.programs import layout, legacy
+from ansible_collections.holdfast.persistence.plugins.module_utils.programs import layout
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 from ansible_collections.holdfast.persistence.plugins.modules import _service_apply as service_apply
 
@@ -40,11 +40,6 @@ def _library(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     monkeypatch.setattr(layout, "FOLDER", f"{library}/programs")
     for module in (service_apply, folders):
         monkeypatch.setattr(module, "FOLDER", f"{library}/programs")
-    for module in (legacy, service_apply):
-        monkeypatch.setattr(module, "PLACES", (str(library), f"{library}/patroni"))
-    monkeypatch.setattr(legacy, "LIBRARY", str(library))
-    monkeypatch.setattr(service_apply, "UNITS", str(tmp_path / "units"))
-    (tmp_path / "units").mkdir()
     # Whoever runs the tests stands for root.
     monkeypatch.setattr(disk, "_user", lambda number: "root" if number == os.geteuid() else str(number))
     monkeypatch.setattr(disk, "_group", lambda number: "root" if number == os.getegid() else str(number))
@@ -56,7 +51,7 @@ def _run(library: Path) -> Run:
     """Run the module for one program."""
 
     def run(files: dict[str, str], check_mode: bool = False, name: str = "example") -> dict[str, Any]:
-        params = {**EMPTY, "programs": [{"name": name, "files": files, "commands": []}]}
+        params = {**EMPTY, "programs": [{"name": name, "files": files}]}
         return service_apply.keep_folders(SimpleNamespace(params=params, check_mode=check_mode))  # type: ignore[arg-type]
 
     return run
@@ -196,7 +191,7 @@ def test_a_unit_is_run_once_code_and_settings_are_there(library: Path, monkeypat
     monkeypatch.setattr(service_apply, "keep_unit", keep_unit)
     monkeypatch.setattr(reconcile, "ids", lambda _desired: (os.geteuid(), os.getegid()))
     file = {**dict.fromkeys(reconcile.FILE), "path": str(settings), "content": "{}", "owner": "root"}
-    programs = [{"name": "example", "files": program("one"), "commands": []}]
+    programs = [{"name": "example", "files": program("one")}]
     units = [{"name": "a.timer", "starts": ["a.service"]}]
     module = SimpleNamespace(
         params={**EMPTY, "programs": programs, "files": [file], "units": units}, check_mode=False, _diff=False
@@ -216,18 +211,3 @@ def test_what_is_not_ours_is_not_replaced(run: Run, library: Path) -> None:
         match=r"example is not a symbolic link and must be moved or deleted. Nothing was changed.",
     ):
         run(program("one"))
-
-
-def test_remains_are_told_once_no_timer_calls_them(run: Run, library: Path, tmp_path: Path) -> None:
-    (library / "ansible_collections").mkdir()
-    (library / "example").write_text("from ansible_collections import x")
-    (library / "restore-wal").write_text("#!/bin/sh")
-    gone = [f"{library}/example", f"{library}/ansible_collections"]
-    assert run(program("one"))["remains"] == gone
-    timer = tmp_path / "units" / "example-job.service"
-    timer.write_text(f"[Service]\nExecStart=/usr/bin/python3 {library}/example run\n")
-    found = run(program("one"))
-    assert (found["remains"], found["called"]) == ([], gone)
-    # The program's own unit is about to be rewritten.
-    timer.rename(tmp_path / "units" / "example.service")
-    assert run(program("one"))["remains"] == gone

@@ -69,14 +69,6 @@ def client(folder):
     return b"".join((folder / "clients" / f"orderapp.{end}").read_bytes() for end in ("key", "crt")).decode()
 
 
-def provide_with_one_authority(folder):
-    """Create the layout of an earlier release, with a single CA for members and clients."""
-    provide(folder, NOW)
-    for end in ("key", "crt"):
-        (folder / f"clients-ca.{end}").unlink()
-    assert provide(folder, NOW).issued == {"clients/orderapp": "issued by a different CA"}
-
-
 def test_all_certificates_are_reissued_once(tmp_path):
     before = provide(tmp_path, NOW)
     rotate(tmp_path).take("leaves")
@@ -118,31 +110,15 @@ def test_ca_is_replaced_in_three_steps(tmp_path):
         parse_authority((tmp_path / f"{name}.crt").read_bytes(), (tmp_path / f"{name}.key").read_bytes())
 
 
-def test_cluster_keeps_a_single_ca_until_a_rotation(tmp_path):
-    provide_with_one_authority(tmp_path)
-    outcome = provide(tmp_path)
-    assert outcome.issued == {}
-    assert outcome.both == outcome.ca
-    assert not (tmp_path / "clients-ca.crt").exists()
-
-
-def test_rotation_adds_the_second_ca_without_affecting_clients(tmp_path):
-    provide_with_one_authority(tmp_path)
-    (old,) = trusted(tmp_path)
-    certificate_of_an_application = client(tmp_path)
-    for step, inside in (("begin", 2), ("switch", 2), ("finish", 1)):
-        rotate(tmp_path).take(step)
-        outcome = provide(tmp_path, LATER)
-        assert len(trusted(tmp_path)) == inside
-        # Where clients come in, the certificates that they have are good all the time.
-        assert trusted(tmp_path, "clients-ca") == [old]
-        both = x509.load_pem_x509_certificates(outcome.both.encode())
-        assert len(both) == 2
-        assert any(signed_by(certificate_of_an_application, one) for one in both)
-        assert signed_by(outcome.pems["etcd"], old) == (step == "begin")
-        rotate(tmp_path).prove(step)
-    assert old not in trusted(tmp_path)
-    assert sorted(path.name for path in tmp_path.iterdir()) == FILES
+@pytest.mark.parametrize("act", [provide, lambda folder: rotate(folder).take("begin")], ids=["provide", "rotate"])
+def test_single_ca_layout_is_rejected_without_changes(tmp_path, act):
+    provide(tmp_path, NOW)
+    for end in ("key", "crt"):
+        (tmp_path / f"clients-ca.{end}").unlink()
+    before = {path: path.read_bytes() for path in tmp_path.rglob("*") if path.is_file()}
+    with pytest.raises(Refusals, match=r"single CA .* Run release 0\.3 \(commit 1dde22a7\) first"):
+        act(tmp_path)
+    assert {path: path.read_bytes() for path in tmp_path.rglob("*") if path.is_file()} == before
 
 
 def test_each_step_reissues_certificates(tmp_path):
@@ -189,27 +165,14 @@ def test_servers_are_probed_with_the_new_and_old_cas(tmp_path):
     assert signed_by(pems["distrusted"], old)
 
 
-def test_servers_need_not_reject_a_ca_that_clients_keep(tmp_path):
-    provide_with_one_authority(tmp_path)
-    shown = {}
-    for step in ("begin", "switch", "finish"):
-        rotate(tmp_path).take(step)
-        shown[step] = strangers(str(tmp_path), "lab", LATER, ["198.18.0.11"])[1]
-        rotate(tmp_path).prove(step)
-    assert shown["begin"].keys() == {"trusted", "clients_trusted"}
-    assert shown["switch"] == {}
-    assert shown["finish"].keys() == {"distrusted"}
-
-
 class KilledError(Exception):
     """The process died."""
 
 
 @pytest.mark.parametrize("step", ["begin", "switch", "finish"])
 @pytest.mark.parametrize("writes", range(8))
-@pytest.mark.parametrize("start", [provide, provide_with_one_authority])
-def test_a_killed_step_goes_on(tmp_path, monkeypatch, start, step, writes):
-    start(tmp_path)
+def test_a_killed_step_goes_on(tmp_path, monkeypatch, step, writes):
+    provide(tmp_path)
     for before in ("begin", "switch", "finish"):
         if before == step:
             break
@@ -239,8 +202,7 @@ def test_a_killed_step_goes_on(tmp_path, monkeypatch, start, step, writes):
     authority = parse_authority((tmp_path / "ca.crt").read_bytes(), (tmp_path / "ca.key").read_bytes())
     assert signed_by(outcome.pems["etcd"], authority.signing)
     assert len(authority.certificates) == (1 if step == "finish" else 2)
-    replaced = start is provide and step != "finish"
-    assert len(trusted(tmp_path, "clients-ca")) == (2 if replaced else 1)
+    assert len(trusted(tmp_path, "clients-ca")) == (1 if step == "finish" else 2)
 
 
 def test_check_mode_touches_nothing(tmp_path):
