@@ -10,11 +10,8 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _akka_azure_migrate
 short_description: Export an Akka.Persistence.Azure journal to an archive for PostgreSQL
-version_added: 0.3.0
-author:
-  - The holdfast.persistence authors (@holdfast)
+author: The holdfast.persistence authors (@holdfast)
 description:
-  - This module is private to the collection. It can change or be removed in any release.
   - Reads events from Azure Table Storage and snapshots from Azure Blob Storage, unwraps their envelopes, and writes an archive that
     M(holdfast.persistence.akka_import) can load into Akka.Persistence.Sql tables.
   - Exports are incremental and skip the data listed in O(known), so you can run the module repeatedly while the application is live. Run a
@@ -78,64 +75,37 @@ options:
 requirements:
   - The azure-data-tables and azure-storage-blob Python packages on the host
   - zstd on the host
-attributes:
-  check_mode:
-    description: Reads only keys and names from Azure, without the payloads, and reports what would be exported.
-    support: full
-  diff_mode:
-    description: Does not return a diff.
-    support: none
 """
 
-EXAMPLES = r"""
-- name: Export the Azure journal
-  holdfast.persistence._akka_azure_migrate:
-    connection_string: "{{ lookup('ansible.builtin.env', 'AZURE_STORAGE_CONNECTION_STRING') }}"
-    table: AkkaJournal
-    container: akka-snapshots
-    folder: /var/tmp/azure
-  register: azure
-
-- name: Import the archive into PostgreSQL
-  holdfast.persistence.akka_import:
-    login_db: orderdb
-    folder: /var/tmp/azure
-    archive: "{{ azure.label }}"
-"""
+EXAMPLES = "# Private module."
 
 RETURN = r"""
 label:
   description: Archive label.
   type: str
   returned: when not in check mode
-  sample: 20261130T021500Z-azure
 path:
   description: Path to the archive directory.
   type: str
   returned: when not in check mode
-  sample: /var/tmp/azure/events/20261130T021500Z-azure
 events:
   description: Number of events in the archive, or the expected number in check mode.
   type: int
   returned: success
-  sample: 225
 snapshots:
   description: Number of snapshots in the archive, or the expected number in check mode.
   type: int
   returned: success
-  sample: 16
 actors:
   description: Number of persistence IDs in the storage account.
   type: int
   returned: success
-  sample: 37
 foreign_snapshots:
   description: >-
     Persistence IDs for which the Azure plugin incorrectly loads another actor's snapshot. Each ID is mapped to the other actor's ID.
     The archive contains the correct snapshots.
   type: dict
   returned: success
-  sample: {account-2: account-20}
 half_written:
   description:
     - Persistence IDs whose tags were rejected by Azure because the ID contains C(/). Although the plugin reported these writes as failed,
@@ -143,13 +113,11 @@ half_written:
   type: list
   elements: str
   returned: success
-  sample: []
 left_behind:
   description: Partition and row keys of rows that are not journal entries. These rows are not migrated.
   type: list
   elements: str
   returned: success
-  sample: []
 """
 
 from ansible.module_utils.basic import AnsibleModule

@@ -10,11 +10,8 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _apt_backports
 short_description: Add Debian backports or another suite from the host's current mirror
-version_added: 0.3.0
-author:
-  - The holdfast.persistence authors (@holdfast)
+author: The holdfast.persistence authors (@holdfast)
 description:
-  - This module is private to the collection. It can change or be removed in any release.
   - Looks up the APT repository for O(release) in C(/etc/apt/sources.list) and C(/etc/apt/sources.list.d), then adds an entry for O(suite)
     (backports by default) that uses the same mirror and signing key.
   - No source is added if the suite is already configured.
@@ -43,33 +40,15 @@ options:
     description: Path to the APT sources file.
     type: path
     default: /etc/apt/sources.list.d/holdfast-backports.sources
-attributes:
-  check_mode:
-    description: Reports whether the APT sources and preferences files would change.
-    support: full
-  diff_mode:
-    description: Shows changes to the APT sources and preferences files.
-    support: full
 """
 
-EXAMPLES = r"""
-- name: Enable backports
-  holdfast.persistence._apt_backports:
-    release: bookworm
-
-- name: Pin the Valkey packages to the next Debian release
-  holdfast.persistence._apt_backports:
-    release: trixie
-    suite: forky
-    packages: [valkey-server, valkey-tools]
-"""
+EXAMPLES = "# Private module."
 
 RETURN = r"""
 path:
   description: Path to the APT sources file. Empty if another file already provides the suite.
   type: str
   returned: always
-  sample: /etc/apt/sources.list.d/holdfast-backports.sources
 """
 
 import os

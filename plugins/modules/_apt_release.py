@@ -10,11 +10,8 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _apt_release
 short_description: Switch package sources to another Debian release
-version_added: 0.3.0
-author:
-  - The holdfast.persistence authors (@holdfast)
+author: The holdfast.persistence authors (@holdfast)
 description:
-  - This module is private to the collection. It can change or be removed in any release.
   - Replaces the current release codename with the target codename in C(/etc/apt/sources.list) and C(/etc/apt/sources.list.d).
   - Mirrors, components, keys and disabled sources are left unchanged.
   - Does not update the package lists or upgrade any packages.
@@ -27,28 +24,9 @@ options:
     description: Codename of the target release, for example V(trixie).
     type: str
     required: true
-attributes:
-  check_mode:
-    description: Reports which files would change.
-    support: full
-  diff_mode:
-    description: Shows changes to the APT sources files.
-    support: full
-seealso:
-  - module: holdfast.persistence._apt_backports
 """
 
-EXAMPLES = r"""
-- name: Switch the sources to the next release
-  holdfast.persistence._apt_release:
-    former: bookworm
-    release: trixie
-
-- name: Revert the sources to the previous release
-  holdfast.persistence._apt_release:
-    former: trixie
-    release: bookworm
-"""
+EXAMPLES = "# Private module."
 
 RETURN = r"""
 foreign:
@@ -58,7 +36,6 @@ foreign:
   type: list
   elements: str
   returned: always
-  sample: ["/etc/apt/sources.list.d/vendor.list: bookworm-vendor"]
 """
 
 from ansible.module_utils.basic import AnsibleModule

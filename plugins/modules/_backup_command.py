@@ -10,11 +10,8 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _backup_command
 short_description: Run a holdfast-backup command
-version_added: 0.3.0
-author:
-  - The holdfast.persistence authors (@holdfast)
+author: The holdfast.persistence authors (@holdfast)
 description:
-  - This module is private to the collection. It can change or be removed in any release.
   - Displays the command's progress and returns its JSON output.
   - The task reports a change unless C(changed) is false or C(skipped) is true in the output.
 options:
@@ -26,30 +23,13 @@ options:
   request:
     description: Data to pass to the command on standard input. Use C(no_log) if it contains a secret.
     type: dict
-attributes:
-  check_mode:
-    description: Adds C(--check) to the arguments.
-    support: full
-  diff_mode:
-    description: Does not return a diff.
-    support: none
 """
 
-EXAMPLES = r"""
-- name: Back up Valkey
-  holdfast.persistence._backup_command:
-    arguments: [now, --engines, valkey]
-
-- name: Export an event store
-  holdfast.persistence._backup_command:
-    arguments: [events-export]
-    request: {kind: marten, database: orderdb, archive: orders}
-"""
+EXAMPLES = "# Private module."
 
 RETURN = r"""
 output:
   description: Parsed JSON output of the command.
   type: dict
   returned: success
-  sample: {changed: true, inserted: 86}
 """

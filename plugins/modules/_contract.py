@@ -10,10 +10,8 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _contract
 short_description: Validate playbook variables and convert them to their declared types
-version_added: 0.3.0
 author: The holdfast.persistence authors (@holdfast)
 description:
-  - This module is private to the collection. It can change or be removed in any release.
   - Reads the playbook's specification, C(playbooks/specs/NAME.yml), and those of the playbooks it runs.
   - Reports all errors together, before anything is changed. These include invalid option values, role variables of the wrong type, and
     likely typos in C(--extra-vars). An unknown variable is treated as a typo if its name is similar to a known name or has the same prefix.
@@ -21,13 +19,6 @@ description:
   - Accepts user-defined variables, variables prefixed with C(ansible_), and those listed in C(preflight_extra_variables).
   - If the C(help) variable is true, the task prints the playbook's options and then fails intentionally to stop the run.
   - This action plugin runs on the controller and makes no changes. Run it once per play.
-attributes:
-  check_mode:
-    description: Makes no changes, so it runs normally in check mode.
-    support: full
-  diff_mode:
-    description: Does not produce a diff.
-    support: none
 options:
   playbook:
     description: Playbook name, without the file extension.
@@ -35,42 +26,26 @@ options:
     required: true
 """
 
-EXAMPLES = r"""
-- name: Validate playbook variables
-  holdfast.persistence._contract:
-    playbook: switchover
-  register: contract
-  run_once: true
-
-- name: Resolve the options for a restore
-  holdfast.persistence._contract:
-    playbook: restore_valkey
-  register: contract
-  run_once: true
-"""
+EXAMPLES = "# Private module."
 
 RETURN = r"""
 options:
   description: Effective option values, converted to their declared types. Includes the options of any playbooks that this playbook runs.
   type: dict
   returned: success
-  sample: {switchover_candidate: node2, switchover_hold: 15}
 down:
   description: Hosts that are skipped because they are known to be down.
   type: list
   elements: str
   returned: success
-  sample: [node2]
 used:
   description: The hosts targeted by the playbook.
   type: list
   elements: str
   returned: success
-  sample: [node1, node3]
 peers:
   description: The hosts outside C(--limit) that must be running.
   type: list
   elements: str
   returned: success
-  sample: [node3]
 """

@@ -10,10 +10,8 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _disruption
 short_description: Suppress the alerts for services that a playbook is about to disrupt
-version_added: 0.3.0
 author: The holdfast.persistence authors (@holdfast)
 description:
-  - This module is private to the collection. It can change or be removed in any release.
   - Records the disruption on the controller. The processes that renew the run lock copy it to the hosts that hold the lock, whose
     metrics then include it, even while the disrupted host is down.
   - A disruption lasts until O(state=ended) or the end of the run. Start one only if the next tasks will really disrupt the service.
@@ -34,25 +32,9 @@ options:
     type: str
     choices: [started, ended]
     default: started
-attributes:
-  check_mode:
-    description: Records nothing.
-    support: full
-  diff_mode:
-    description: Does not produce a diff.
-    support: none
 """
 
-EXAMPLES = r"""
-- name: Suppress the alerts for this host
-  holdfast.persistence._disruption:
-    services: ["*"]
-
-- name: Enable the alerts for etcd again
-  holdfast.persistence._disruption:
-    services: [etcd.service]
-    state: ended
-"""
+EXAMPLES = "# Private module."
 
 RETURN = r"""
 services:
@@ -60,5 +42,4 @@ services:
   type: list
   elements: str
   returned: success
-  sample: [etcd.service]
 """

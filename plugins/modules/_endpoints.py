@@ -10,10 +10,8 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _endpoints
 short_description: Generate application connection settings on the controller
-version_added: 0.3.0
 author: The holdfast.persistence authors (@holdfast)
 description:
-  - This module is private to the collection. It can change or be removed in any release.
   - Creates a directory for each application in C(cluster_applications). Each contains driver settings and a client certificate.
   - Before writing any files, this action plugin runs M(holdfast.persistence.endpoint_check) on the target host to verify that each
     application can log in.
@@ -41,33 +39,9 @@ options:
     description: PEM file on the target host containing the client certificate and private key for the login test.
     type: path
     required: true
-attributes:
-  check_mode:
-    description: Tests the settings and reports which files would be written.
-    support: full
-  diff_mode:
-    description: The files contain passwords, so only their names are shown.
-    support: none
-seealso:
-  - module: holdfast.persistence.endpoint_check
 """
 
-EXAMPLES = r"""
-- name: Generate connection settings for all applications
-  holdfast.persistence._endpoints:
-    path: /etc/NAME
-    ca_cert: /etc/ssl/holdfast/ca.crt
-    client_cert: /etc/ssl/holdfast/postgresql.pem
-  run_once: true
-
-- name: Generate settings for one application in a custom directory
-  holdfast.persistence._endpoints:
-    names: [orders]
-    dest: /srv/deployments/endpoints
-    ca_cert: /etc/ssl/holdfast/ca.crt
-    client_cert: /etc/ssl/holdfast/postgresql.pem
-  run_once: true
-"""
+EXAMPLES = "# Private module."
 
 RETURN = r"""
 changed_paths:
@@ -75,12 +49,10 @@ changed_paths:
   type: list
   elements: str
   returned: success
-  sample: [/srv/inventories/orders/.secrets/endpoints/orders/environment]
 folders:
   description: Output directories, keyed by application name.
   type: dict
   returned: success
-  sample: {orders: /srv/inventories/orders/.secrets/endpoints/orders}
 """
 
 from ansible.module_utils.basic import AnsibleModule

@@ -10,23 +10,14 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _host_probe
 short_description: Gather the host facts needed for a deployment
-version_added: 0.3.0
 author: The holdfast.persistence authors (@holdfast)
 description:
-  - This module is private to the collection. It can change or be removed in any release.
   - Gathers host facts in a single task, including the OS release, memory, clock, file systems, addresses, listening ports and existing data
     directories.
   - Works on an unconfigured host and makes no changes.
   - The action plugin also estimates the clock offset between the host and the controller, and returns its lower and upper bounds in
     RV(clock).
   - Requires root privileges to identify listening processes and read data directories.
-attributes:
-  check_mode:
-    description: Makes no changes, so it runs normally in check mode.
-    support: full
-  diff_mode:
-    description: Does not produce a diff.
-    support: none
 options:
   paths:
     description: Paths whose file system usage is reported. For a missing path, the nearest existing parent is used.
@@ -99,21 +90,9 @@ options:
       - If this option is set, the module returns only RV(unavailable) and RV(candidates). On a package source error, it returns
         only RV(source_error).
     type: dict
-seealso:
-  - module: holdfast.persistence._preflight
 """
 
-EXAMPLES = r"""
-- name: Gather host facts
-  holdfast.persistence._host_probe:
-  register: probe
-
-- name: Include custom data directories
-  holdfast.persistence._host_probe:
-    postgresql_data_dirs: [/srv/postgresql/orders]
-    etcd_data_dirs: [/srv/etcd/orders]
-  register: probe
-"""
+EXAMPLES = "# Private module."
 
 RETURN = r"""
 unavailable:
@@ -123,94 +102,77 @@ unavailable:
   type: list
   elements: dict
   returned: if O(check_packages=true) and packages are missing
-  sample: [{package: rclone, reason: ""}]
 candidates:
   description: The APT candidate version of each component package.
   type: dict
   returned: with RV(unavailable)
-  sample: {patroni: 4.0.7-3}
 source_error:
   description: Error reported by APT for C(host_package_source).
   type: str
   returned: if the source cannot be reached or verified
-  sample: The repository is not signed.
 os:
   description: Operating system release, with V(id), V(codename) and V(name).
   type: dict
   returned: always
-  sample: {id: debian, codename: trixie, name: Debian GNU/Linux 13 (trixie)}
 architecture:
   description: CPU architecture.
   type: str
   returned: always
-  sample: x86_64
 python:
   description: Version of the Python interpreter that ran the module.
   type: str
   returned: always
-  sample: 3.13.5
 memory_mib:
   description: Usable memory in MiB, capped by the cgroup limit.
   type: int
   returned: always
-  sample: 16011
 memory_total_mib:
   description: Total memory in MiB.
   type: int
   returned: always
-  sample: 16011
 cpus:
   description: Number of usable CPUs.
   type: int
   returned: always
-  sample: 8
 cpus_total:
   description: Total number of CPUs.
   type: int
   returned: always
-  sample: 8
 systemd:
   description: Whether systemd is running as PID 1.
   type: bool
   returned: always
-  sample: true
 container:
   description: Container type. Empty if the host is not a container.
   type: str
   returned: always
-  sample: docker
 time:
   description:
     - The module's start time in seconds since the epoch (V(wall)), its run time in seconds (V(elapsed)), and the kernel's clock
       synchronization status (V(synchronized), null if unavailable).
   type: dict
   returned: always
-  sample: {wall: 1764000000.25, elapsed: 0.031, synchronized: true}
 clock:
   description: >-
     Lower (V(low)) and upper (V(high)) bounds of the clock offset from the controller, in seconds. A positive value means that the host's
     clock is ahead.
   type: dict
   returned: always
-  sample: {low: -0.021, high: 0.034}
 interfaces:
   description: IP addresses, each with the keys V(name) (interface name), V(address) and V(prefix) (prefix length in bits).
   type: list
   elements: dict
   returned: always
-  sample: [{name: eth0, address: 192.0.2.11, prefix: 24}]
 listeners:
   description: Listening TCP sockets, each with V(port), V(address), V(process) and V(directory) (the working directory of the process).
   type: list
   elements: dict
   returned: always
-  sample: [{port: 22, address: 0.0.0.0, process: sshd, directory: /}]
 filesystems:
   description: File systems that contain O(paths), each with V(path), V(mount), V(free_mib), V(size_mib) and V(read_only).
   type: list
   elements: dict
   returned: always
-  sample: [{path: /var/lib/etcd, mount: /, free_mib: 81920, size_mib: 102400, read_only: false}]
 postgresql_dirs:
   description:
     - Existing or candidate PostgreSQL data directories, each with the keys V(path), V(version), V(system_identifier), V(empty), V(real)
@@ -218,7 +180,6 @@ postgresql_dirs:
   type: list
   elements: dict
   returned: always
-  sample: [{path: /srv/data, version: "17", system_identifier: "7574563", empty: false, real: /srv/data, mount: false, wal: /srv/wal/lab}]
 etcd_dirs:
   description:
     - etcd data directories, each with the keys V(path), V(populated), V(configured) (true if etcd is configured to use the directory) and
@@ -226,7 +187,6 @@ etcd_dirs:
   type: list
   elements: dict
   returned: always
-  sample: [{path: /var/lib/etcd/holdfast, populated: true, configured: true, owner: holdfast}]
 valkey_dirs:
   description:
     - Valkey data directories, each with the keys V(path), V(populated), V(configured) (true if an instance is configured to use the
@@ -234,35 +194,27 @@ valkey_dirs:
   type: list
   elements: dict
   returned: always
-  sample: [{path: /var/lib/valkey/7001, populated: true, configured: true, owner: cluster}]
 patroni:
   description:
     - V(scope) and V(data_dir) from the Patroni configuration, and the resolved data directory (V(real_dir)).
     - Empty if Patroni is not configured.
   type: dict
   returned: always
-  sample:
-    scope: holdfast
-    data_dir: /var/lib/postgresql/17/holdfast
-    real_dir: /var/lib/postgresql/17/holdfast
 authorities:
   description: SHA-256 digests of the trusted CA certificates, read from C(ca.crt) in O(tls_dir).
   type: list
   elements: str
   returned: always
-  sample: [7ea24e0b9486ad28997e5d3731b8b80603bff9e4b48fb0b6421adc6312e95c20]
 missing_locales:
   description: Locales in O(initdb) that are not installed.
   type: list
   elements: str
   returned: always
-  sample: [de_DE.UTF-8]
 unreached:
   description: The O(targets) that are unreachable from the host, each with a V(reason).
   type: list
   elements: dict
   returned: always
-  sample: [{host: node2, address: 192.0.2.12, port: 9100, reason: timed out}]
 claims:
   description:
     - V(address) and V(vip) list the MAC addresses of the other machines that answer for these O(claims), except those of V(peers).
@@ -271,39 +223,32 @@ claims:
       configured. V(own) lists the host's MAC addresses, and V(error) is set if the network could not be queried.
   type: dict
   returned: always
-  sample: {address: [], vip: ["02:00:00:00:00:09"], keepalived: managed, own: ["02:00:00:00:00:01"]}
 recovery:
   description: Saved state of the disaster recovery in progress. Empty if there is none.
   type: dict
   returned: always
-  sample: {request: {type: latest}}
 secrets:
   description: Names of the secrets that C(site.yml) used to deploy the cluster. Values are not returned.
   type: list
   elements: str
   returned: always
-  sample: [etcd_patroni, etcd_root]
 address:
   description: The host's cluster address as configured by C(site.yml). Empty before the first deployment.
   type: str
   returned: always
-  sample: 192.0.2.11
 postgresql_version:
   description: The cluster's PostgreSQL major version as recorded by C(site.yml). Empty if none is recorded.
   type: str
   returned: always
-  sample: "17"
 postgresql_programs:
   description: Major versions of the installed PostgreSQL servers.
   type: list
   elements: str
   returned: always
-  sample: ["17"]
 managed:
   description: Current state of the resources managed by this collection. The roles use it to skip unnecessary tasks.
   type: dict
   returned: always
-  sample: {packages: [patroni], users: [pgbouncer], files: [], pgbouncer_user: pgbouncer, closed_ports: true}
   contains:
     packages: {description: The installed packages., type: list, elements: str}
     versions: {description: The version of each installed component., type: dict}

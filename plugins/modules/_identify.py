@@ -10,10 +10,8 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _identify
 short_description: Check that a host is reachable and belongs to this cluster
-version_added: 0.3.0
 author: The holdfast.persistence authors (@holdfast)
 description:
-  - This module is private to the collection. It can change or be removed in any release.
   - A host that has never been configured passes the check, unless the playbook would delete a service that is running there.
   - Rejects a host that has to be upgraded with release 0.3 first.
   - An interrupted release upgrade can break Python on a host, so this action plugin uses only the shell.
@@ -27,28 +25,13 @@ options:
     type: list
     elements: str
     default: []
-attributes:
-  check_mode:
-    description: Makes no changes, so it runs normally in check mode.
-    support: full
-  diff_mode:
-    description: Does not produce a diff.
-    support: none
 """
 
-EXAMPLES = r"""
-- name: Check that the host belongs to this cluster
-  holdfast.persistence._identify:
-
-- name: Also check a host that is outside --limit
-  holdfast.persistence._identify:
-    peers: [node3]
-"""
+EXAMPLES = "# Private module."
 
 RETURN = r"""
 cluster:
   description: The cluster that the host belongs to, or an empty string.
   type: str
   returned: success
-  sample: orders
 """

@@ -10,11 +10,8 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _package_status
 short_description: Report available package upgrades and services that need a restart
-version_added: 0.3.0
-author:
-  - The holdfast.persistence authors (@holdfast)
+author: The holdfast.persistence authors (@holdfast)
 description:
-  - This module is private to the collection. It can change or be removed in any release.
   - Compares the installed versions with the candidates in the host's APT package lists.
   - A service needs a restart if its executable was replaced after the service started. A service written in an interpreted language needs a
     restart if its packages were installed or upgraded after it started.
@@ -42,33 +39,9 @@ options:
     description: Whether to check for newer packages. If V(false), only services that need a restart are reported.
     type: bool
     default: true
-attributes:
-  check_mode:
-    description: Makes no changes, so it runs normally in check mode.
-    support: full
-  diff_mode:
-    description: Does not produce a diff.
-    support: none
 """
 
-EXAMPLES = r"""
-- name: Check whether etcd needs an upgrade or restart
-  holdfast.persistence._package_status:
-    programs:
-      - name: etcd.service
-        packages: [etcd-server]
-  become: true
-
-- name: Find services that need a restart
-  holdfast.persistence._package_status:
-    programs:
-      - name: haproxy.service
-        packages: [haproxy]
-      - name: pgbouncer.service
-        packages: [pgbouncer]
-  become: true
-  register: packages
-"""
+EXAMPLES = "# Private module."
 
 RETURN = r"""
 newer:
@@ -76,19 +49,16 @@ newer:
   type: list
   elements: str
   returned: success
-  sample: [etcd-server]
 outdated:
   description: Names of the services that need a restart.
   type: list
   elements: str
   returned: success
-  sample: [etcd.service]
 reasons:
   description: Available upgrades and the reasons why services need a restart, one per line.
   type: list
   elements: str
   returned: success
-  sample: [etcd-server 3.5.16-4 -> 3.5.16-5, etcd.service is running an executable that was replaced on disk]
 """
 
 import os

@@ -10,11 +10,8 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _password_rotation
 short_description: Perform one password rotation step in the secrets directory
-version_added: 0.3.0
-author:
-  - The holdfast.persistence authors (@holdfast)
+author: The holdfast.persistence authors (@holdfast)
 description:
-  - This module is private to the collection. It can change or be removed in any release.
   - Runs on the controller and reads the secret names from C(cluster_plan). Each step is safe to repeat.
 options:
   engine:
@@ -29,24 +26,9 @@ options:
     type: str
     choices: [begin, switch, finish]
     required: true
-attributes:
-  check_mode:
-    description: Does not modify any files.
-    support: full
-  diff_mode:
-    description: Never shows passwords.
-    support: none
 """
 
-EXAMPLES = r"""
-- name: Generate new passwords
-  holdfast.persistence._password_rotation: {engine: valkey, step: begin}
-  run_once: true
-
-- name: Delete the old passwords
-  holdfast.persistence._password_rotation: {engine: valkey, step: finish}
-  run_once: true
-"""
+EXAMPLES = "# Private module."
 
 RETURN = r"""
 changes:
@@ -54,5 +36,4 @@ changes:
   type: list
   elements: str
   returned: success
-  sample: [generate valkey_admin.next]
 """

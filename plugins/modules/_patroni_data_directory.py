@@ -10,11 +10,8 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _patroni_data_directory
 short_description: Verify that a PostgreSQL data directory belongs to the cluster
-version_added: 0.3.0
-author:
-  - The holdfast.persistence authors (@holdfast)
+author: The holdfast.persistence authors (@holdfast)
 description:
-  - This module is private to the collection. It can change or be removed in any release.
   - Fails unless O(path) is missing, is empty, or belongs to the Patroni cluster O(cluster_name). Makes no changes unless
     O(undo_bootstrap) is set.
   - The check is skipped if Patroni is already running on this host and responds at O(url).
@@ -50,37 +47,9 @@ options:
     default: ""
 extends_documentation_fragment:
   - holdfast.persistence.patroni
-attributes:
-  check_mode:
-    description: Reports whether a change would be made.
-    support: full
-  diff_mode:
-    description: Does not return a diff.
-    support: none
 """
 
-EXAMPLES = r"""
-- name: Verify that the data directory belongs to the cluster
-  holdfast.persistence._patroni_data_directory:
-    path: /var/lib/postgresql/17/orders
-    cluster_name: orders
-    version: 17
-    url: https://192.0.2.11:8008
-    peers: [https://192.0.2.12:8008, https://192.0.2.13:8008]
-    ca_cert: /etc/ssl/holdfast/ca.crt
-    client_cert: /etc/ssl/holdfast/postgresql.pem
-
-- name: Check the data directory of a single-member cluster
-  holdfast.persistence._patroni_data_directory:
-    path: /var/lib/postgresql/17/orders
-    cluster_name: orders
-    version: 17
-    url: https://192.0.2.11:8008
-    peers: []
-    ca_cert: /etc/ssl/holdfast/ca.crt
-    client_cert: /etc/ssl/holdfast/postgresql.pem
-  register: data
-"""
+EXAMPLES = "# Private module."
 
 RETURN = r"""
 state:
@@ -88,42 +57,34 @@ state:
     data.
   type: str
   returned: success
-  sample: ours
 bootstrap_interrupted:
   description: Whether a Patroni bootstrap was interrupted and cannot be resumed. In that case, RV(state) is V(empty).
   type: bool
   returned: success
-  sample: false
 new_cluster:
   description: True if RV(state) is V(empty), Patroni is not running on this host, and no peer has data.
   type: bool
   returned: success
-  sample: false
 has_data:
   description: Whether O(path) or any member that responds has data. If so, no member may run C(initdb).
   type: bool
   returned: success
-  sample: true
 parent:
   description: Parent directory of O(path), or an empty string if the parent does not exist.
   type: str
   returned: success
-  sample: /var/lib/postgresql/17
 system_identifier:
   description: System identifier of the data directory, or an empty string if there is none.
   type: str
   returned: success
-  sample: "7574950921763389847"
 stale_certificate:
   description: True if Patroni is not yet serving the certificate in O(client_cert).
   type: bool
   returned: if Patroni is running
-  sample: false
 certificates:
   description: Digest of the contents of O(ca_cert) and O(client_cert), used to detect changes.
   type: str
   returned: success
-  sample: 9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08
 """
 
 import hashlib

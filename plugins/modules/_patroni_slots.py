@@ -10,11 +10,8 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _patroni_slots
 short_description: Add and remove Patroni's permanent logical slots
-version_added: 0.3.0
-author:
-  - The holdfast.persistence authors (@holdfast)
+author: The holdfast.persistence authors (@holdfast)
 description:
-  - This module is private to the collection. It can change or be removed in any release.
   - When a slot is added, Patroni normally copies it to all replicas and restarts them simultaneously. To avoid this, the module copies the
     slot in advance and restarts one replica at a time.
   - The slots must be listed in Patroni's C(ignore_slots) setting.
@@ -57,32 +54,9 @@ options:
     description: Maximum number of seconds to wait for a slot to be created or a replica to restart.
     type: int
     default: 120
-attributes:
-  check_mode:
-    description: Reports the changes that would be made.
-    support: full
-  diff_mode:
-    description: Lists the changes.
-    support: full
 """
 
-EXAMPLES = r"""
-- name: Create a slot
-  holdfast.persistence._patroni_slots:
-    step: create
-    <<: &options
-      url: https://192.0.2.11:8008
-      ca_cert: /etc/ssl/holdfast/ca.crt
-      client_cert: /etc/ssl/holdfast/postgresql.pem
-      member: node1
-      slots:
-        - {name: orders, database: orderdb, plugin: pgoutput, state: present}
-
-- name: Add the slot to Patroni's configuration
-  holdfast.persistence._patroni_slots:
-    step: publish
-    <<: *options
-"""
+EXAMPLES = "# Private module."
 
 RETURN = r"""
 new:
@@ -90,7 +64,6 @@ new:
   type: list
   elements: str
   returned: success
-  sample: [orders]
 """
 
 import base64

@@ -10,11 +10,8 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _patroni_standby
 short_description: Promote a standby cluster, or demote a cluster to a standby
-version_added: 0.3.0
-author:
-  - The holdfast.persistence authors (@holdfast)
+author: The holdfast.persistence authors (@holdfast)
 description:
-  - This module is private to the collection. It can change or be removed in any release.
   - Run this module on the leader. It checks the other site, waits for replication to catch up, and updates C(standby_cluster) in Patroni's
     configuration.
   - On failure, the module still reports a change if the configuration may have been updated.
@@ -48,40 +45,15 @@ options:
     default: 5432
 extends_documentation_fragment:
   - holdfast.persistence.patroni
-attributes:
-  check_mode:
-    description: Checks the other site without making changes.
-    support: full
-  diff_mode:
-    description: Shows the cluster role (primary or standby).
-    support: full
 """
 
-EXAMPLES = r"""
-- name: Promote the cluster
-  holdfast.persistence._patroni_standby:
-    url: https://192.0.2.11:8008
-    ca_cert: /etc/ssl/holdfast/ca.crt
-    client_cert: /etc/ssl/holdfast/postgresql.pem
-    state: primary
-    rewind_password: "{{ vault_rewind_password }}"
-
-- name: Replicate from another site
-  holdfast.persistence._patroni_standby:
-    url: https://192.0.2.11:8008
-    ca_cert: /etc/ssl/holdfast/ca.crt
-    client_cert: /etc/ssl/holdfast/postgresql.pem
-    state: standby
-    upstream: {host: 198.51.100.11, port: 5432}
-    rewind_password: "{{ vault_rewind_password }}"
-"""
+EXAMPLES = "# Private module."
 
 RETURN = r"""
 msg:
   description: Summary of the result and the next steps.
   type: str
   returned: always
-  sample: node1 is already a primary.
 """
 
 import contextlib

@@ -10,11 +10,8 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _pgbackrest_restore
 short_description: Run one step of a Patroni cluster restore
-version_added: 0.3.0
-author:
-  - The holdfast.persistence authors (@holdfast)
+author: The holdfast.persistence authors (@holdfast)
 description:
-  - This module is private to the collection. It can change or be removed in any release.
   - Implements the steps of C(restore_postgresql.yml). Use that playbook instead of this module.
   - Every step can be safely rerun after an interruption. If a step from an interrupted run is still active on the host, the module waits
     for it.
@@ -205,90 +202,49 @@ options:
     description: Maximum number of seconds to wait for recovery or a previously started step to finish.
     type: int
     default: 3600
-attributes:
-  check_mode:
-    description: >-
-      Runs the V(inspect), V(preview), V(plan), V(guard) and V(validate) steps normally. The other steps report C(changed) but do nothing.
-    support: full
-  diff_mode:
-    description: Does not return a diff.
-    support: none
 """
 
-EXAMPLES = r"""
-- name: Inspect the data directory
-  holdfast.persistence._pgbackrest_restore:
-    step: inspect
-    name: node1
-    stanza: lab
-    data_dir: /var/lib/postgresql/17/lab
-    bin_dir: /usr/lib/postgresql/17/bin
-    version: "17"
-  register: inspected
-
-- name: Preview a point-in-time recovery of a single host
-  holdfast.persistence._pgbackrest_restore:
-    step: plan
-    name: node1
-    stanza: lab
-    data_dir: /var/lib/postgresql/17/lab
-    bin_dir: /usr/lib/postgresql/17/bin
-    version: "17"
-    hosts: ["{{ inspected.host }}"]
-    request:
-      type: time
-      target: "2026-01-31 12:00:00+00:00"
-  check_mode: true
-"""
+EXAMPLES = "# Private module."
 
 RETURN = r"""
 recovery_point:
   description: WAL position at which recovery ended.
   type: str
   returned: for V(serve), on the restore host
-  sample: LSN 0/9000000, last commit at 2026-01-31 12:00:00+00 (backup 20260131-013000F)
 host:
   description: State of the data directory and the most recent restore on this host.
   type: dict
   returned: O(step=inspect)
-  sample: {name: node1, timeline: 2, primary: true, running: true}
 steps:
   description: The remaining steps for this host, in order.
   type: list
   elements: str
   returned: O(step=plan)
-  sample: [stop_replica, set_aside, start_replica]
 restore:
   description: State of the restore. The plan is included only for the host that restores the backup (see the C(host) key).
   type: dict
   returned: O(step=plan)
-  sample: {id: 20261126T041243Z, host: node1, phase: planned}
 summary:
   description: Human-readable summary of the planned restore.
   type: str
   returned: O(step=plan), and O(step=preview) if a suitable backup exists
-  sample: Restoring node1 to latest from backup 20261126-041243F on timeline 1.
 problem:
   description: Error message explaining why this host cannot restore any backup in O(sources). The result may differ on other hosts.
   type: str
   returned: O(step=preview) if no suitable backup exists
-  sample: The repositories contain no backup of this cluster
 unreadable:
   description: Whether RV(problem) is caused by an unreadable repository. This is an error even if another repository is usable.
   type: bool
   returned: O(step=preview) if a repository is unreadable
-  sample: true
 in_use:
   description: Whether RV(problem) is that another cluster is using a repository. This is an error even if another repository is usable.
   type: bool
   returned: O(step=preview) if a repository is in use
-  sample: true
 removed:
   description: The directories that were deleted.
   type: list
   elements: str
   returned: O(step=cleanup)
-  sample: [/var/lib/postgresql/17/lab.before-20261126T041243Z]
 """
 
 import json

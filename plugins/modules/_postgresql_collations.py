@@ -10,10 +10,8 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _postgresql_collations
 short_description: Rebuild the indexes whose collation has changed
-version_added: 0.3.0
 author: The holdfast.persistence authors (@holdfast)
 description:
-  - This module is private to the collection. It can change or be removed in any release.
   - Compares the collation versions in the catalogs with those of the installed libraries, rebuilds the affected indexes, and records the
     new versions.
   - Indexes are rebuilt concurrently unless they back an exclusion constraint. The module does nothing on a replica.
@@ -21,23 +19,9 @@ options:
   login_unix_socket: {description: Directory containing the PostgreSQL Unix socket., type: path, default: /var/run/postgresql}
   login_port: {description: PostgreSQL port., type: int, default: 5432}
   login_user: {description: Superuser to log in as., type: str, default: postgres}
-attributes:
-  check_mode:
-    description: Lists the indexes that would be rebuilt.
-    support: full
-  diff_mode:
-    description: Lists the changes.
-    support: full
 """
 
-EXAMPLES = r"""
-- name: Rebuild indexes after a C library upgrade
-  holdfast.persistence._postgresql_collations:
-
-- name: Rebuild indexes on a server with a custom port
-  holdfast.persistence._postgresql_collations:
-    login_port: 5433
-"""
+EXAMPLES = "# Private module."
 
 RETURN = r"""
 changes:
@@ -45,7 +29,6 @@ changes:
   type: list
   elements: str
   returned: success
-  sample: [rebuild public.names_pkey in orderdb]
 """
 
 from ansible.module_utils.basic import AnsibleModule

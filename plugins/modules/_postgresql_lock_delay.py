@@ -10,11 +10,8 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _postgresql_lock_delay
 short_description: Hold advisory locks temporarily after a standby is promoted
-version_added: 0.3.0
-author:
-  - The holdfast.persistence authors (@holdfast)
+author: The holdfast.persistence authors (@holdfast)
 description:
-  - This module is private to the collection. It can change or be removed in any release.
   - Applications such as the Marten daemon elect a leader using an advisory lock, which is lost when the primary changes. This module
     briefly holds the lock on the new primary, so that the application's old leader has time to stop before a new one starts.
   - Run this module as root on the standby that is about to be promoted. The server releases the locks automatically when the delay expires.
@@ -42,41 +39,15 @@ options:
     default: 5432
 requirements:
   - psycopg or psycopg2 on the host
-attributes:
-  check_mode:
-    description: Does not acquire any locks.
-    support: full
-  diff_mode:
-    description: Shows which advisory locks are acquired.
-    support: full
 """
 
-EXAMPLES = r"""
-- name: Prepare for the switchover and list the advisory locks on the primary
-  holdfast.persistence.patroni_switchover:
-    url: https://192.0.2.11:8008
-    ca_cert: /etc/ssl/holdfast/ca.crt
-    client_cert: /etc/ssl/holdfast/postgresql.pem
-    prepare: true
-  delegate_to: node1
-  register: prepared
-
-- name: Acquire the same locks that clients hold on the primary
-  holdfast.persistence._postgresql_lock_delay:
-    locks: "{{ prepared.locks }}"
-
-- name: Hold one lock for 30 seconds
-  holdfast.persistence._postgresql_lock_delay:
-    locks: {orderdb: [[822875848]]}
-    seconds: 30
-"""
+EXAMPLES = "# Private module."
 
 RETURN = r"""
 kept:
   description: Number of locks held.
   type: int
   returned: success
-  sample: 1
 """
 
 from ansible.module_utils.basic import AnsibleModule

@@ -10,10 +10,8 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _postgresql_retire
 short_description: Disable or drop PostgreSQL users and terminate their sessions
-version_added: 0.3.0
 author: The holdfast.persistence authors (@holdfast)
 description:
-  - This module is private to the collection. It can change or be removed in any release.
   - PostgreSQL checks a role's login privilege only at connection time, so existing sessions stay open after the role is set to
     C(NOLOGIN), and even after C(DROP ROLE).
   - Run this module on the primary first, and then on every replica.
@@ -33,24 +31,9 @@ options:
   login_unix_socket: {description: Directory containing the PostgreSQL Unix socket., type: path, default: /var/run/postgresql}
   login_port: {description: PostgreSQL port., type: int, default: 5432}
   login_user: {description: Superuser to log in as., type: str, default: postgres}
-attributes:
-  check_mode:
-    description: Does not terminate any sessions.
-    support: full
-  diff_mode:
-    description: Lists the changes made to each user.
-    support: full
 """
 
-EXAMPLES = r"""
-- name: Lock a user
-  holdfast.persistence._postgresql_retire:
-    locked: [orders]
-
-- name: Remove a user
-  holdfast.persistence._postgresql_retire:
-    absent: [orders]
-"""
+EXAMPLES = "# Private module."
 
 RETURN = r"""
 changes:
@@ -58,7 +41,6 @@ changes:
   type: list
   elements: str
   returned: success
-  sample: [drop role orders]
 """
 
 import contextlib

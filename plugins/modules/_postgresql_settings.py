@@ -10,11 +10,8 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _postgresql_settings
 short_description: Validate settings against a running PostgreSQL server
-version_added: 0.3.0
-author:
-  - The holdfast.persistence authors (@holdfast)
+author: The holdfast.persistence authors (@holdfast)
 description:
-  - This module is private to the collection. It can change or be removed in any release.
   - Validates names, units, ranges and choices against C(pg_settings) on the local server, and fails with a list of all problems.
     Without this check, Patroni might log and ignore an invalid setting, or PostgreSQL might fail to restart.
   - Run this module on a PostgreSQL host as a system user that can log in as a superuser. It makes no changes.
@@ -48,41 +45,20 @@ options:
     default: postgres
 requirements:
   - psycopg (3) or psycopg2 on the host that runs the module
-attributes:
-  check_mode:
-    description: This module makes no changes.
-    support: full
-  diff_mode:
-    description: This module does not return a diff.
-    support: none
 """
 
-EXAMPLES = r"""
-- name: Validate PostgreSQL settings
-  holdfast.persistence._postgresql_settings:
-    parameters:
-      work_mem: 16MB
-      wal_level: logical
-
-- name: Allow settings for an extension that is not loaded yet
-  holdfast.persistence._postgresql_settings:
-    parameters:
-      auto_explain.log_min_duration: 1s
-    extension_prefixes: [auto_explain]
-"""
+EXAMPLES = "# Private module."
 
 RETURN = r"""
 checked:
   description: Whether the settings were checked against a running server. The module does not fail if no server is running yet.
   type: bool
   returned: always
-  sample: true
 problems:
   description: Validation errors, including the expected values.
   type: list
   elements: str
   returned: always
-  sample: ["wal_level is 'full', but must be one of minimal, replica, logical"]
 """
 
 import os

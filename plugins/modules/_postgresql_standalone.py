@@ -10,11 +10,8 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _postgresql_standalone
 short_description: Prepare a standalone PostgreSQL server for adoption and stop it at cutover
-version_added: 0.3.0
-author:
-  - The holdfast.persistence authors (@holdfast)
+author: The holdfast.persistence authors (@holdfast)
 description:
-  - This module is private to the collection. It can change or be removed in any release.
   - Used by C(adopt.yml) to manage a server that uses the Debian directory layout (C(/etc/postgresql/VERSION/NAME)).
   - Adds a drop-in file to C(conf.d), prepends a block to C(pg_hba.conf), creates the C(replicator) user, and updates C(start.conf) at
     cutover. The data directory is never modified directly.
@@ -71,63 +68,35 @@ options:
     description: Path to a PEM file containing the private key and the server certificate presented to replicas.
     type: path
     required: true
-attributes:
-  check_mode:
-    description: Reports pending changes without applying them.
-    support: full
-  diff_mode:
-    description: Shows the server state before and after the change.
-    support: full
 """
 
-EXAMPLES = r"""
-- name: Check whether the server can be adopted
-  holdfast.persistence._postgresql_standalone:
-    state: checked
-    version: "17"
-    certificate: /etc/ssl/holdfast/standalone.pem
-    target:
-      version: "17"
-      settings: {max_connections: 200}
-
-- name: Restart the server after an aborted adoption
-  holdfast.persistence._postgresql_standalone:
-    state: started
-    version: "17"
-    certificate: /etc/ssl/holdfast/standalone.pem
-"""
+EXAMPLES = "# Private module."
 
 RETURN = r"""
 status:
   description: Final server status, as reported by C(pg_lsclusters).
   type: str
   returned: success
-  sample: online
 port:
   description: The server port.
   type: int
   returned: success
-  sample: 5432
 adopted:
   description: Whether the server was stopped by this module.
   type: bool
   returned: success
-  sample: true
 position:
   description: WAL position at shutdown. Returned if O(state) is V(stopped) or the server is already stopped.
   type: str
   returned: success
-  sample: 0/3000060
 system:
   description: The system identifier. Empty if the server is not running.
   type: str
   returned: success
-  sample: "7711149091995491723"
 settings:
   description: Settings from the server's configuration files, for use in the inventory.
   type: dict
   returned: when O(state=checked) and the server is running
-  sample: {max_connections: "100", shared_buffers: 128MB}
 """
 
 import json

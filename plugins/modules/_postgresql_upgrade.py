@@ -10,11 +10,8 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _postgresql_upgrade
 short_description: Run a PostgreSQL major upgrade step on a Patroni member
-version_added: 0.3.0
-author:
-  - The holdfast.persistence authors (@holdfast)
+author: The holdfast.persistence authors (@holdfast)
 description:
-  - This module is private to the collection. It can change or be removed in any release.
   - Each call runs one step of C(upgrade_postgresql.yml). Completed steps are skipped, so an interrupted upgrade can be resumed.
   - The primary is upgraded in place with C(pg_upgrade --link). Each replica reuses its existing data files and receives the upgraded system
     catalogs from the primary.
@@ -73,72 +70,42 @@ options:
     default: 5
 extends_documentation_fragment:
   - holdfast.persistence.postgresql_upgrade
-attributes:
-  check_mode:
-    description: Reports whether the step would run. V(plan) runs normally.
-    support: full
-  diff_mode:
-    description: This module does not return a diff.
-    support: none
 """
 
-EXAMPLES = r"""
-- name: Check the primary for problems that block an upgrade to PostgreSQL 17
-  holdfast.persistence._postgresql_upgrade:
-    step: plan
-    lead: true
-    old: {version: 15, data_dir: /var/lib/postgresql/15/lab, bin_dir: /usr/lib/postgresql/15/bin}
-    new: {version: 17, data_dir: /var/lib/postgresql/17/lab, bin_dir: /usr/lib/postgresql/17/bin}
-  register: plan
-
-- name: Get the upgrade state
-  holdfast.persistence._postgresql_upgrade:
-    step: inspect
-"""
+EXAMPLES = "# Private module."
 
 RETURN = r"""
 state:
   description: Upgrade state of this host, including the current stage (C(reached)). Empty if no upgrade has been started.
   type: dict
   returned: success
-  sample: {old: "15", new: "17", reached: ready, primary: true, position: 0/31D5D98, late: false, shares: true}
 under_way:
   description: Whether an upgrade is in progress on this host.
   type: bool
   returned: success
-  sample: true
 can_lead_back:
   description: Whether the old data on this host is intact and contains all client writes.
   type: bool
   returned: success
-  sample: true
 problems:
   description: Problems that block the upgrade.
   type: list
   elements: str
   returned: O(step=plan)
-  sample: []
 plan:
   description:
     - Settings for the new cluster, indexes to rebuild before allowing writes, and estimated downtime in seconds.
     - Empty if the new version is not installed yet.
   type: dict
   returned: O(step=plan) with O(lead)
-  sample:
-    seconds: 14.2
-    moved: [{database: orders, kind: index, name: public.names_pkey, bytes: 8192}]
-    carried: {max_connections: "200"}
-    base: {}
 problem:
   description: The C(pg_upgrade) error, or an empty string on success. After a failure, use O(step=back) to roll back.
   type: str
   returned: O(step=upgrade)
-  sample: ""
 extensions:
   description: Extensions with an available update, keyed by database.
   type: dict
   returned: O(step=statistics)
-  sample: {orders: [pg_stat_statements]}
 """
 
 import base64

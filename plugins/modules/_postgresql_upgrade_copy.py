@@ -10,11 +10,8 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _postgresql_upgrade_copy
 short_description: Upgrade a running PostgreSQL cluster using logical replication
-version_added: 0.3.0
-author:
-  - The holdfast.persistence authors (@holdfast)
+author: The holdfast.persistence authors (@holdfast)
 description:
-  - This module is private to the collection. It can change or be removed in any release.
   - Each call runs one step of C(upgrade_postgresql.yml) with C(upgrade_method=logical). Completed steps are skipped, so an interrupted
     upgrade can be resumed. M(holdfast.persistence._postgresql_upgrade) handles the steps after the cutover.
   - The new cluster runs alongside the old server on the primary host and has standbys on the other hosts. Logical replication keeps it in
@@ -112,55 +109,28 @@ options:
         default: 5
 extends_documentation_fragment:
   - holdfast.persistence.postgresql_upgrade
-attributes:
-  check_mode:
-    description: Reports whether the step would run. V(plan) runs normally.
-    support: full
-  diff_mode:
-    description: This module does not return a diff.
-    support: none
 """
 
-EXAMPLES = r"""
-- name: Check the primary for problems that block a logical upgrade to PostgreSQL 18
-  holdfast.persistence._postgresql_upgrade_copy:
-    step: plan
-    lead: true
-    old: {version: 17, data_dir: /var/lib/postgresql/17/lab, bin_dir: /usr/lib/postgresql/17/bin}
-    new: {version: 18, data_dir: /var/lib/postgresql/18/lab, bin_dir: /usr/lib/postgresql/18/bin}
-  register: plan
-
-- name: Create a standby of the new cluster on another host
-  holdfast.persistence._postgresql_upgrade_copy:
-    step: make
-    plan: "{{ plan.plan }}"
-    source: {host: 192.0.2.11, system: "7722041301211106877"}
-    old: {version: 17, data_dir: /var/lib/postgresql/17/lab, bin_dir: /usr/lib/postgresql/17/bin}
-    new: {version: 18, data_dir: /var/lib/postgresql/18/lab, bin_dir: /usr/lib/postgresql/18/bin}
-"""
+EXAMPLES = "# Private module."
 
 RETURN = r"""
 state:
   description: Upgrade state of this host, including the current stage (C(reached)). Empty if no upgrade has been started.
   type: dict
   returned: success
-  sample: {old: "17", new: "18", way: logical, reached: prepared, primary: true, system: "7722041301211106877"}
 under_way:
   description: Whether an upgrade is in progress on this host.
   type: bool
   returned: success
-  sample: true
 can_lead_back:
   description: Whether the old data on this host is intact and contains all client writes.
   type: bool
   returned: success
-  sample: true
 problems:
   description: Problems that block the upgrade.
   type: list
   elements: str
   returned: O(step=plan)
-  sample: []
 plan:
   description:
     - The plan used by the other steps. Includes the number of bytes to copy, as well as the estimated copy time (C(copying)) and downtime
@@ -170,33 +140,20 @@ plan:
     - Empty if the new version is not installed yet.
   type: dict
   returned: O(step=plan) with O(lead)
-  sample:
-    bytes: 1073741824
-    copying: 27.0
-    stop: 5.0
-    restarts: true
-    keyless: ["orders: public.log"]
-    databases: 2
-    tables: 2
-    carried: {max_connections: "200"}
-    base: {}
 busy:
   description: Number of tables that could not be verified because of concurrent writes or the time limit.
   type: int
   returned: O(step=prove)
-  sample: 2
 seconds:
   description: Client downtime in seconds.
   type: float
   returned: O(step=switch) with O(lead)
-  sample: 3.9
 opened:
   description:
     - Whether the upgraded cluster accepts writes. The value is false if no replica started streaming in time. In that case, use
       M(holdfast.persistence._postgresql_upgrade) to allow connections.
   type: bool
   returned: O(step=switch) with O(lead)
-  sample: true
 """
 
 import os

@@ -10,11 +10,8 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _postgresql_upgrade_rehearsal
 short_description: Rehearse a PostgreSQL major upgrade using the latest backup
-version_added: 0.3.0
-author:
-  - The holdfast.persistence authors (@holdfast)
+author: The holdfast.persistence authors (@holdfast)
 description:
-  - This module is private to the collection. It can change or be removed in any release.
   - Restores the latest physical backup to an isolated instance on this host, upgrades it with C(pg_upgrade), and then deletes the instance.
   - The rehearsal provides an estimate of how long the actual upgrade will take. It requires a host that the C(backup) role has configured
     for restore drills, with enough disk space for the restored backup.
@@ -51,51 +48,27 @@ options:
     description: Maximum number of seconds to wait for recovery to complete.
     type: int
     default: 86400
-attributes:
-  check_mode:
-    description: Behaves like O(step=inspect).
-    support: full
-  diff_mode:
-    description: This module does not return a diff.
-    support: none
 """
 
-EXAMPLES = r"""
-- name: Rehearse the upgrade to PostgreSQL 17 using the latest backup
-  holdfast.persistence._postgresql_upgrade_rehearsal:
-    version: 17
-    bin_dir: /usr/lib/postgresql/17/bin
-  register: rehearsal
-
-- name: Rehearse the upgrade and verify that the orders table is not empty
-  holdfast.persistence._postgresql_upgrade_rehearsal:
-    version: 17
-    bin_dir: /usr/lib/postgresql/17/bin
-    probes:
-      - {database: orders, query: SELECT count(*) > 0 FROM orders}
-"""
+EXAMPLES = "# Private module."
 
 RETURN = r"""
 problem:
   description: The reason a new rehearsal is required. Empty if the last rehearsal succeeded and is recent enough.
   type: str
   returned: with O(step=inspect), and in check mode
-  sample: the upgrade to PostgreSQL 17 was not rehearsed
 backup:
   description: Backup label.
   type: str
   returned: after a rehearsal
-  sample: 20261126-041243F
 seconds:
   description: Duration of the upgrade (C(upgrade)) and index rebuilds (C(sort)), and the estimated downtime (C(stop)).
   type: dict
   returned: after a rehearsal
-  sample: {upgrade: 4.1, sort: 0.3, stop: 14.4}
 indexes:
   description: Number of indexes rebuilt.
   type: int
   returned: after a rehearsal
-  sample: 12
 """
 
 import os

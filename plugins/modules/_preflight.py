@@ -10,22 +10,13 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _preflight
 short_description: Validate the inventory and hosts before making changes
-version_added: 0.3.0
 author: The holdfast.persistence authors (@holdfast)
 description:
-  - This module is private to the collection. It can change or be removed in any release.
   - Evaluates all rules against the inventory groups, the relevant variables and each host's M(holdfast.persistence._host_probe) result.
   - The result of M(holdfast.persistence._host_probe) must be registered as C(cluster_probe).
   - Reports all problems in a single failure message. Each problem includes its location, the actual and expected values, and a remedy.
   - This action plugin runs on the controller and makes no changes. Run it once per play.
   - Variables that are not set use the role defaults.
-attributes:
-  check_mode:
-    description: Makes no changes, so it runs normally in check mode.
-    support: full
-  diff_mode:
-    description: Does not produce a diff.
-    support: none
 options:
   skip_rules:
     description: Names of rules whose failures are ignored.
@@ -55,46 +46,20 @@ options:
       the topology is valid without this host.
     type: str
     default: ""
-seealso:
-  - module: holdfast.persistence._host_probe
 """
 
-EXAMPLES = r"""
-- name: Gather host facts
-  holdfast.persistence._host_probe:
-  register: cluster_probe
-
-- name: Validate the inventory, allowing a single etcd member
-  holdfast.persistence._preflight:
-    skip_rules: [etcd_single]
-  run_once: true
-
-- name: Validate the topology without node5
-  holdfast.persistence._preflight:
-    leaving_host: node5
-  run_once: true
-"""
+EXAMPLES = "# Private module."
 
 RETURN = r"""
 msg:
   description: All problems as a numbered list.
   type: str
   returned: always
-  sample: "1 problem found; no host was changed. ..."
 problems:
   description: Problems that must be corrected.
   type: list
   elements: dict
   returned: when O(details) is true
-  sample:
-    - rule: valkey_user_reserved
-      severity: problem
-      where: node1, node2, node3/valkey_users
-      hosts: [node1, node2, node3]
-      subject: valkey_users
-      found: a user named admin
-      allowed: a name other than the reserved names admin, backup, default, monitor, replication, respread, watcher
-      remedy: Choose another name.
   contains:
     rule:
       description: Rule name, as used in O(skip_rules).
@@ -126,11 +91,9 @@ advice:
   type: list
   elements: dict
   returned: when O(details) is true
-  sample: []
 accepted:
   description: Problems ignored because of O(skip_rules), in the same format as RV(problems).
   type: list
   elements: dict
   returned: when O(details) is true
-  sample: []
 """

@@ -10,11 +10,8 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _report
 short_description: Display cluster status or health check findings
-version_added: 0.3.0
-author:
-  - The holdfast.persistence authors (@holdfast)
+author: The holdfast.persistence authors (@holdfast)
 description:
-  - This module is private to the collection. It can change or be removed in any release.
   - Combines the results from all hosts and prints them as text or JSON.
     The output is printed directly, so it looks the same with every callback plugin.
   - With O(view=check), runs the health checks, prints each finding with its remedy, and fails if any finding has severity O(fail_on) or
@@ -50,37 +47,17 @@ options:
     type: str
     choices: [none, warning, critical]
     default: critical
-attributes:
-  check_mode:
-    description: With O(view=report), the HTML file is not written in check mode. The other views never make changes.
-    support: full
-  diff_mode:
-    description: Does not produce a diff.
-    support: none
 """
 
-EXAMPLES = r"""
-- name: Show cluster status
-  holdfast.persistence._report:
-  run_once: true
-
-- name: Print JSON and fail on any warning
-  holdfast.persistence._report:
-    view: check
-    format: json
-    fail_on: warning
-  run_once: true
-"""
+EXAMPLES = "# Private module."
 
 RETURN = r"""
 msg:
   description: The number of findings per severity. If O(view=check) fails, the message lists the findings that caused the failure.
   type: str
   returned: failure, or O(view=report)
-  sample: "orders: 1 critical, 2 warning. See the findings and remedies above."
 path:
   description: Path of the HTML report.
   type: str
   returned: O(view=report)
-  sample: /home/operator/report.html
 """

@@ -10,10 +10,8 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _resolve
 short_description: Compute each host's configuration from the inventory
-version_added: 0.3.0
 author: The holdfast.persistence authors (@holdfast)
 description:
-  - This module is private to the collection. It can change or be removed in any release.
   - Evaluates the inventory once on the controller and returns the resolved configuration (the plan) for each host. The result contains no
     secrets.
   - The P(holdfast.persistence.cluster#role) role stores each host's plan in C(cluster_plan), from which the other roles render their
@@ -24,33 +22,13 @@ options:
     description: Variable overrides applied to every host.
     type: dict
     default: {}
-attributes:
-  check_mode:
-    description: Makes no changes, so it runs normally in check mode.
-    support: full
-  diff_mode:
-    description: Does not produce a diff.
-    support: none
 """
 
-EXAMPLES = r"""
-- name: Resolve the inventory
-  holdfast.persistence._resolve:
-  register: resolved
-  run_once: true
-
-- name: Resolve the inventory for another major version of PostgreSQL
-  holdfast.persistence._resolve:
-    variables:
-      __postgresql_version: "18"
-  register: upgraded
-  run_once: true
-"""
+EXAMPLES = "# Private module."
 
 RETURN = r"""
 plans:
   description: Plans for all hosts in the play, keyed by hostname.
   type: dict
   returned: success
-  sample: {node1: {name: orders, address: 192.0.2.11}}
 """

@@ -10,10 +10,8 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _run_lock
 short_description: Prevent concurrent playbook runs from changing the cluster
-version_added: 0.3.0
 author: The holdfast.persistence authors (@holdfast)
 description:
-  - This module is private to the collection. It can change or be removed in any release.
   - Creates a lock file on the host. While the lock is held, other runs fail with an error that identifies the holder.
   - The action plugin starts a background process on the controller that renews the lock and releases it when ansible-playbook exits for any
     reason. If the controller goes down, the lock expires after one minute.
@@ -40,37 +38,19 @@ options:
     description: Number of seconds after which the lock expires unless it is renewed.
     type: int
     default: 60
-attributes:
-  check_mode:
-    description: Does not acquire the lock.
-    support: full
-  diff_mode:
-    description: Does not produce a diff.
-    support: none
 """
 
-EXAMPLES = r"""
-- name: Acquire the run lock
-  holdfast.persistence._run_lock:
-  become: true
-
-- name: Acquire the run lock with a longer expiration time
-  holdfast.persistence._run_lock:
-    seconds: 300
-  become: true
-"""
+EXAMPLES = "# Private module."
 
 RETURN = r"""
 taken:
   description: Whether the lock was newly acquired. False if this run already held it.
   type: bool
   returned: success
-  sample: true
 holder:
   description: Identifier of the run that holds the lock.
   type: str
   returned: when another run holds the lock
-  sample: "0c9f6c1e-5a0d-4c56-9d3e-7f1b2a8c4e60-4026531836:41832:1284519"
 """
 
 import json

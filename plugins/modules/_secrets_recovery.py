@@ -10,11 +10,8 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _secrets_recovery
 short_description: Rebuild a lost secrets directory from the hosts
-version_added: 0.3.0
-author:
-  - The holdfast.persistence authors (@holdfast)
+author: The holdfast.persistence authors (@holdfast)
 description:
-  - This module is private to the collection. It can change or be removed in any release.
   - Reads the secrets and certificates used by a host's services and writes them to the secrets directory on the controller.
     Run it on all hosts.
   - Hosts store only hashes of application passwords. These hashes are saved in place of the passwords, so the existing passwords remain
@@ -57,30 +54,9 @@ options:
     type: list
     elements: str
     default: []
-attributes:
-  check_mode:
-    description: Reports which files would be written.
-    support: full
-  diff_mode:
-    description: Secrets are never shown.
-    support: none
 """
 
-EXAMPLES = r"""
-- name: Recover the controller's secrets and certificates from the hosts
-  holdfast.persistence._secrets_recovery:
-    folder: /home/operator/inventory/.secrets
-    tls_folder: /home/operator/inventory/.secrets/tls
-    organization: orders
-    postgresql_users: [app]
-
-- name: Preview the recovery
-  holdfast.persistence._secrets_recovery:
-    folder: /home/operator/inventory/.secrets
-    tls_folder: /home/operator/inventory/.secrets/tls
-    organization: orders
-  check_mode: true
-"""
+EXAMPLES = "# Private module."
 
 RETURN = r"""
 written:
@@ -88,7 +64,6 @@ written:
   returned: success
   type: list
   elements: str
-  sample: [etcd_patroni, tls/ca.crt, tls/hosts/node1/etcd.pem]
 """
 
 import glob

@@ -10,11 +10,8 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _service
 short_description: Manage a service's files, helper programs and systemd units in one task
-version_added: 0.3.0
-author:
-  - The holdfast.persistence authors (@holdfast)
+author: The holdfast.persistence authors (@holdfast)
 description:
-  - This module is private to the collection. It can change or be removed in any release.
   - First removes unwanted units and paths, then installs helper programs and writes files, and finally brings the units to the requested
     state. All steps run in a single module invocation.
   - Unlike a handler, this module does not lose a pending restart when a run is interrupted. It uses C(/run/holdfast/units) to track which
@@ -72,34 +69,9 @@ options:
     type: list
     elements: str
     default: []
-attributes:
-  check_mode:
-    description: Reports what would be installed, written, restarted and deleted. C(defer) is ignored in check mode.
-    support: full
-  diff_mode:
-    description: Shows the changed lines, except in sensitive files.
-    support: full
 """
 
-EXAMPLES = r"""
-- name: Configure and start a service
-  holdfast.persistence._service:
-    files:
-      - path: /etc/example.conf
-        template: example.conf.j2
-    units:
-      - name: example.service
-        enabled: true
-        restart_on: [/etc/example.conf]
-        defer: [restart]
-  register: example
-
-- name: Restart the service on one host at a time
-  holdfast.persistence._service:
-    units: "{{ example.deferred }}"
-  throttle: 1
-  when: example.deferred | length > 0
-"""
+EXAMPLES = "# Private module."
 
 RETURN = r"""
 changed_paths:
@@ -107,16 +79,13 @@ changed_paths:
   type: list
   elements: str
   returned: success
-  sample: [/etc/example.conf]
 units:
   description: The C(state) of each unit, the C(actions) taken and the C(reasons) for those actions.
   type: dict
   returned: success
-  sample: {example.service: {state: active, actions: [], reasons: []}}
 deferred:
   description: Units whose actions were deferred, in the same format as O(units).
   type: list
   elements: dict
   returned: success
-  sample: [{name: example.service, restart_on: [/etc/example.conf]}]
 """

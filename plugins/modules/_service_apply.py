@@ -10,11 +10,8 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _service_apply
 short_description: Deploy a service's helper programs, files and systemd units
-version_added: 0.3.0
-author:
-  - The holdfast.persistence authors (@holdfast)
+author: The holdfast.persistence authors (@holdfast)
 description:
-  - This module is private to the collection. It can change or be removed in any release.
   - Called by the M(holdfast.persistence._service) action, which prepares the code and files. Do not call this module directly.
   - C(/usr/local/lib/holdfast/programs/NAME) is a symbolic link to the current version of the program. Versions are stored next to the link.
     The link is updated only after a new version has been fully written and compiled, so a service never starts from a partial installation.
@@ -62,29 +59,9 @@ options:
     type: list
     elements: path
     default: []
-attributes:
-  check_mode:
-    description: Reports what would be installed, written, restarted and deleted.
-    support: full
-  diff_mode:
-    description: Shows the changed lines, except in sensitive files.
-    support: full
 """
 
-EXAMPLES = r"""
-- name: Install a single-file program
-  holdfast.persistence._service_apply:
-    programs:
-      - name: example
-        files:
-          __main__.py: print("example")
-          VERSION: 0.3.0
-
-- name: Start a unit
-  holdfast.persistence._service_apply:
-    units:
-      - name: example.service
-"""
+EXAMPLES = "# Private module."
 
 RETURN = r"""
 replaced:
@@ -92,7 +69,6 @@ replaced:
   type: list
   elements: str
   returned: always
-  sample: [patroni-guard]
 """
 
 import compileall

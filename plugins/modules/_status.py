@@ -10,11 +10,8 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _status
 short_description: Gather host and cluster status in one task
-version_added: 0.3.0
-author:
-  - The holdfast.persistence authors (@holdfast)
+author: The holdfast.persistence authors (@holdfast)
 description:
-  - This module is private to the collection. It can change or be removed in any release.
   - Gathers local status from every host and cluster-wide status from the first host of each group. A failed query does not affect the
     others.
   - The action plugin derives the queries from C(cluster_plan), which is set by the P(holdfast.persistence.cluster#role) role.
@@ -55,29 +52,9 @@ options:
     type: json
 requirements:
   - The requirements of the info modules for the host's services, such as M(holdfast.persistence.valkey_cluster_info)
-attributes:
-  check_mode:
-    description: Makes no changes, so it runs normally in check mode.
-    support: full
-  diff_mode:
-    description: Does not produce a diff.
-    support: none
-seealso:
-  - module: holdfast.persistence._report
 """
 
-EXAMPLES = r"""
-- name: Gather host and cluster status
-  holdfast.persistence._status:
-  become: true
-  register: __status
-
-- name: Retry failed queries on other hosts
-  holdfast.persistence._status:
-    retry: true
-  become: true
-  register: __status_again
-"""
+EXAMPLES = "# Private module."
 
 RETURN = r"""
 answers:
@@ -86,18 +63,15 @@ answers:
     - If several servers were tried, C(answered_by) identifies the one that responded.
   type: dict
   returned: success
-  sample: {"haproxy": {"answered_by": "", "errors": ["[Errno 2] No such file or directory"], "result": {}}}
 ineligible:
   description: The reason why a member must not be promoted, by member name.
   type: dict
   returned: if O(enforce=true)
-  sample: {"node2": "lacks the extension vector (created in orderdb)"}
 errors:
   description: Errors that occurred while querying the host.
   type: list
   elements: str
   returned: success
-  sample: []
 """
 
 import json

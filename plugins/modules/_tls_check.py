@@ -10,11 +10,8 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _tls_check
 short_description: Check that the certificates presented by servers match those on disk
-version_added: 0.3.0
-author:
-  - The holdfast.persistence authors (@holdfast)
+author: The holdfast.persistence authors (@holdfast)
 description:
-  - This module is private to the collection. It can change or be removed in any release.
   - Connects to each server and fails if its certificate differs from the file on disk or if the server rejects a valid client
     certificate.
   - During a CA rotation, also verifies that servers trust the new CA or no longer trust the old one.
@@ -96,42 +93,15 @@ options:
     default: true
 requirements:
   - cryptography >= 42 (on the controller, for O(folder))
-attributes:
-  check_mode:
-    description: Makes no changes, so it runs normally in check mode.
-    support: full
-  diff_mode:
-    description: Does not produce a diff.
-    support: none
 """
 
-EXAMPLES = r"""
-- name: Verify that PostgreSQL uses the new certificate
-  holdfast.persistence._tls_check:
-    ca_cert: /etc/ssl/holdfast/ca.crt
-    endpoints:
-      - name: PostgreSQL
-        address: 192.0.2.11
-        port: 5432
-        protocol: postgresql
-        certificate: /etc/ssl/holdfast/postgresql.pem
-
-- name: Verify that the Patroni REST API uses the new certificate
-  holdfast.persistence._tls_check:
-    ca_cert: /etc/ssl/holdfast/ca.crt
-    endpoints:
-      - name: Patroni
-        address: 192.0.2.11
-        port: 8008
-        certificate: /etc/ssl/holdfast/postgresql.pem
-"""
+EXAMPLES = "# Private module."
 
 RETURN = r"""
 problems:
   description: Problems found, keyed by server name.
   type: dict
   returned: always
-  sample: {"PostgreSQL (192.0.2.11:5432)": the server still trusts the old CA}
 """
 
 import contextlib

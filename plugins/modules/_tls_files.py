@@ -10,11 +10,8 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _tls_files
 short_description: Issue a host's certificates on the controller and deploy them
-version_added: 0.3.0
-author:
-  - The holdfast.persistence authors (@holdfast)
+author: The holdfast.persistence authors (@holdfast)
 description:
-  - This module is private to the collection. It can change or be removed in any release.
   - Maintains a CA in a directory on the controller. Issues a new certificate and copies it to the host if the current one is missing, is
     about to expire, or no longer matches the configuration.
   - Each certificate is stored in the same file as its private key, so an interrupted run cannot leave a mismatched pair.
@@ -112,54 +109,20 @@ options:
     default: ""
 requirements:
   - cryptography >= 42 (on the controller)
-attributes:
-  check_mode:
-    description: Reports which certificates would be issued and deployed.
-    support: full
-  diff_mode:
-    description: Shows the reason for each change. Keys are never shown.
-    support: full
 """
 
-EXAMPLES = r"""
-- name: Issue and deploy the host certificates
-  holdfast.persistence._tls_files:
-    folder: "{{ inventory_dir }}/.secrets/tls"
-    dest: /etc/ssl/holdfast
-    host: "{{ inventory_hostname }}"
-    organization: example
-    certificates:
-      - service: etcd
-        common_name: "{{ inventory_hostname }}"
-        names: ["{{ inventory_hostname }}", 192.0.2.11, localhost, 127.0.0.1]
-        owner: etcd
-
-- name: Validate and deploy certificates from an external PKI
-  holdfast.persistence._tls_files:
-    provider: own
-    folder: /srv/pki/payroll
-    dest: /etc/ssl/holdfast
-    host: "{{ inventory_hostname }}"
-    organization: payroll
-    certificates:
-      - service: etcd
-        common_name: "{{ inventory_hostname }}"
-        names: ["{{ inventory_hostname }}", 192.0.2.11, localhost, 127.0.0.1]
-        owner: etcd
-"""
+EXAMPLES = "# Private module."
 
 RETURN = r"""
 issued:
   description: The reason for issuing each certificate, keyed by service. Also returned in check mode.
   type: dict
   returned: always
-  sample: {etcd: "expires at 2027-01-31 10:00 UTC"}
 changed_paths:
   description: Files that were written on the host. In check mode, the files that would be written.
   type: list
   elements: str
   returned: always
-  sample: [/etc/ssl/holdfast/etcd.pem]
 """
 
 from ansible.module_utils.basic import AnsibleModule

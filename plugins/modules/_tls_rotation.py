@@ -10,11 +10,8 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _tls_rotation
 short_description: Perform one certificate rotation step on the controller
-version_added: 0.3.0
-author:
-  - The holdfast.persistence authors (@holdfast)
+author: The holdfast.persistence authors (@holdfast)
 description:
-  - This module is private to the collection. It can change or be removed in any release.
   - Updates the CA directory. M(holdfast.persistence._tls_files) then issues and deploys the certificates that the step requires.
   - To resume an interrupted step, rerun it. No other step can start until the current one has been verified.
   - Used by the C(rotate_certificates.yml) playbook. Runs on the controller and does not connect to any host.
@@ -45,44 +42,20 @@ options:
     default: 3650
 requirements:
   - cryptography >= 42 (on the controller)
-attributes:
-  check_mode:
-    description: Reports the changes that would be made in the directory.
-    support: full
-  diff_mode:
-    description: Does not produce a diff. RV(steps) lists all changes.
-    support: none
 """
 
-EXAMPLES = r"""
-- name: Trust a new CA alongside the old one
-  holdfast.persistence._tls_rotation:
-    folder: "{{ inventory_dir }}/.secrets/tls"
-    organization: example
-    step: begin
-  run_once: true
-
-- name: Preview the final rotation step
-  holdfast.persistence._tls_rotation:
-    folder: "{{ inventory_dir }}/.secrets/tls"
-    organization: example
-    step: finish
-  run_once: true
-  check_mode: true
-"""
+EXAMPLES = "# Private module."
 
 RETURN = r"""
 step:
   description: The step in progress, or an empty string.
   type: str
   returned: success
-  sample: begin
 steps:
   description: Changes that were made in the directory. In check mode, the changes that would be made.
   type: list
   elements: str
   returned: success
-  sample: [generate a new CA key]
 """
 
 from ansible.module_utils.basic import AnsibleModule

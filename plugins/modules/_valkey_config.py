@@ -10,11 +10,8 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _valkey_config
 short_description: Configure the Valkey instances on a host without restarting them
-version_added: 0.3.0
-author:
-  - The holdfast.persistence authors (@holdfast)
+author: The holdfast.persistence authors (@holdfast)
 description:
-  - This module is private to the collection. It can change or be removed in any release.
   - Writes each instance's configuration file and the shared ACL file, and creates the data directories.
   - Applies the settings and ACL to running servers and reloads changed certificates, without disconnecting clients.
   - Never restarts a server. Instances that require a restart are returned in RV(restart_needed).
@@ -122,39 +119,9 @@ options:
     description: Group that the servers run as.
     type: str
     default: valkey
-attributes:
-  check_mode:
-    description: Reports pending file changes, runtime changes and required restarts. Valkey does not need to be installed.
-    support: full
-  diff_mode:
-    description: Shows changes to files and runtime settings, with secrets masked.
-    support: full
 """
 
-EXAMPLES = r"""
-- name: Configure two instances
-  holdfast.persistence._valkey_config:
-    instances:
-      - port: 7001
-      - port: 7002
-        maxmemory: 2gb
-    config: "{{ lookup('ansible.builtin.template', 'valkey.conf.j2') }}"
-    acl: "{{ lookup('ansible.builtin.template', 'users.acl.j2') }}"
-    password: "{{ valkey_admin_password }}"
-    replication_password: "{{ valkey_replication_password }}"
-  register: valkey_configured
-
-- name: Preview runtime changes and required restarts
-  holdfast.persistence._valkey_config:
-    instances:
-      - port: 7001
-    config: "{{ lookup('ansible.builtin.template', 'valkey.conf.j2') }}"
-    settings: {maxclients: 20000}
-    acl: "{{ lookup('ansible.builtin.template', 'users.acl.j2') }}"
-    password: "{{ valkey_admin_password }}"
-    replication_password: "{{ valkey_replication_password }}"
-  check_mode: true
-"""
+EXAMPLES = "# Private module."
 
 RETURN = r"""
 instances:
@@ -186,24 +153,19 @@ instances:
       description: Files that the running server reloaded.
       type: list
       elements: str
-  sample:
-    - {port: 7001, running: true, maxmemory: 1073741824, live: [maxmemory], restart: [], loaded: []}
 restart_needed:
   description: Ports of the running instances that need a restart.
   type: list
   elements: int
   returned: always
-  sample: [7002]
 intact:
   description: Whether every instance has a usable C(nodes.conf). In replication mode, whether every instance has been started before.
   type: bool
   returned: always
-  sample: true
 running:
   description: Whether all instances are running.
   type: bool
   returned: always
-  sample: true
 """
 
 import grp

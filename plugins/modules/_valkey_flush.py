@@ -10,11 +10,8 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _valkey_flush
 short_description: Delete all keys in a Valkey cluster
-version_added: 0.3.0
-author:
-  - The holdfast.persistence authors (@holdfast)
+author: The holdfast.persistence authors (@holdfast)
 description:
-  - This module is private to the collection. It can change or be removed in any release.
   - Use this module to discard stale cache entries after a point-in-time recovery of the database.
   - Every slot must have a reachable primary, so that no keys are missed.
 options:
@@ -26,34 +23,15 @@ options:
 extends_documentation_fragment:
   - holdfast.persistence.valkey
   - holdfast.persistence.valkey.sentinel
-attributes:
-  check_mode:
-    description: Reports the number of keys that would be deleted.
-    support: full
-  diff_mode:
-    description: Shows the number of keys before and after the flush.
-    support: full
-seealso:
-  - module: holdfast.persistence.valkey_restore
 """
 
-EXAMPLES = r"""
-- name: Flush the cache
-  holdfast.persistence._valkey_flush:
-    nodes: ["198.18.0.11:7001", "198.18.0.12:7001"]
-
-- name: Count the keys that would be deleted
-  holdfast.persistence._valkey_flush:
-    nodes: ["198.18.0.11:7001", "198.18.0.12:7001"]
-  check_mode: true
-"""
+EXAMPLES = "# Private module."
 
 RETURN = r"""
 deleted:
   description: Number of keys deleted. In check mode, the number that would be deleted.
   type: int
   returned: success
-  sample: 48213
 """
 
 from typing import Any

@@ -10,11 +10,8 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _valkey_identity
 short_description: Rebuild missing or corrupt Valkey nodes.conf files
-version_added: 0.3.0
-author:
-  - The holdfast.persistence authors (@holdfast)
+author: The holdfast.persistence authors (@holdfast)
 description:
-  - This module is private to the collection. It can change or be removed in any release.
   - An instance starts as a new node if its C(nodes.conf) is missing, and fails to start if the file is corrupt. This module rebuilds
     the file from the other members' view of the cluster. A corrupt file is renamed and kept in the same directory.
   - Valid files are not modified. An instance with no C(nodes.conf) and no data is treated as new and skipped.
@@ -80,58 +77,15 @@ options:
         default: present
 extends_documentation_fragment:
   - holdfast.persistence.valkey
-attributes:
-  check_mode:
-    description: Reports which files would be rebuilt.
-    support: full
-  diff_mode:
-    description: Shows the content of the rebuilt files.
-    support: full
 """
 
-EXAMPLES = r"""
-- name: Rebuild missing or corrupt nodes.conf files
-  holdfast.persistence._valkey_identity:
-    address: 198.18.0.11
-    ports: [7001, 7002]
-    nodes:
-      - {address: 198.18.0.11, port: 7001}
-      - {address: 198.18.0.11, port: 7002}
-      - {address: 198.18.0.12, port: 7001}
-      - {address: 198.18.0.12, port: 7002}
-      - {address: 198.18.0.13, port: 7001}
-      - {address: 198.18.0.13, port: 7002}
-    username: admin
-    password: "{{ cluster_valkey_admin_password }}"
-    tls: true
-    ca_cert: /etc/ssl/holdfast/ca.crt
-    client_cert: /etc/ssl/holdfast/valkey.pem
-
-- name: Check for missing or corrupt nodes.conf files
-  holdfast.persistence._valkey_identity:
-    address: 198.18.0.11
-    ports: [7001]
-    nodes:
-      - {address: 198.18.0.11, port: 7001}
-      - {address: 198.18.0.11, port: 7002}
-      - {address: 198.18.0.12, port: 7001}
-      - {address: 198.18.0.12, port: 7002}
-      - {address: 198.18.0.13, port: 7001}
-      - {address: 198.18.0.13, port: 7002}
-    username: admin
-    password: "{{ cluster_valkey_admin_password }}"
-    tls: true
-    ca_cert: /etc/ssl/holdfast/ca.crt
-    client_cert: /etc/ssl/holdfast/valkey.pem
-  check_mode: true
-"""
+EXAMPLES = "# Private module."
 
 RETURN = r"""
 made:
   description: Node IDs of the instances whose C(nodes.conf) was rebuilt, keyed by port.
   returned: success
   type: dict
-  sample: {"7001": "07c37dfeb235213a872192d90877d0cd55635b91"}
 """
 
 import os

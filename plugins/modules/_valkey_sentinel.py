@@ -10,11 +10,8 @@ from __future__ import annotations
 DOCUMENTATION = r"""
 module: _valkey_sentinel
 short_description: Create the Sentinel state file on a host
-version_added: 0.3.0
-author:
-  - The holdfast.persistence authors (@holdfast)
+author: The holdfast.persistence authors (@holdfast)
 description:
-  - This module is private to the collection. It can change or be removed in any release.
   - Configures a new Sentinel to monitor the current primary, as reported by the other Sentinels. Existing state is never changed.
 options:
   name:
@@ -42,38 +39,15 @@ options:
 extends_documentation_fragment:
   - holdfast.persistence.valkey
   - holdfast.persistence.valkey.sentinel
-attributes:
-  check_mode:
-    description: Reports whether the state file would be created.
-    support: full
-  diff_mode:
-    description: Not supported.
-    support: none
 """
 
-EXAMPLES = r"""
-- name: Add a Sentinel to an existing deployment
-  holdfast.persistence._valkey_sentinel:
-    name: orders
-    nodes: ["198.18.0.11:7001", "198.18.0.12:7001", "198.18.0.13:7001"]
-    node: 198.18.0.13:7001
-    sentinel_port: 26379
-
-- name: Prepare the first host of a new installation
-  holdfast.persistence._valkey_sentinel:
-    name: orders
-    nodes: ["198.18.0.11:7001", "198.18.0.12:7001", "198.18.0.13:7001"]
-    node: 198.18.0.11:7001
-    sentinel_port: 26379
-    new: true
-"""
+EXAMPLES = "# Private module."
 
 RETURN = r"""
 primary:
   description: The primary according to this host's Sentinel. Empty in check mode if the state file does not exist yet.
   type: str
   returned: success
-  sample: 198.18.0.11:7001
 """
 
 import os

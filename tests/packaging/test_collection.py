@@ -140,10 +140,10 @@ def released() -> dict[str, str]:
 
 
 def said_versions() -> dict[str, str]:
-    """The `version_added` of each plugin and role, by `kind/name`."""
+    """The `version_added` of each public plugin and role, by `kind/name`."""
     found = {}
     for kind in ("modules", "filter", "lookup"):
-        for path in (ROOT / "plugins" / kind).glob("*.py"):
+        for path in (ROOT / "plugins" / kind).glob("[!_]*.py"):
             said = re.search(r"^version_added: *(\S+)$", path.read_text(), re.MULTILINE)
             found[f"{kind}/{path.stem}"] = said[1] if said else ""
     for path in (ROOT / "roles").glob("*/meta/argument_specs.yml"):
@@ -156,12 +156,10 @@ def test_version_added_is_the_release_that_brought_a_plugin_or_the_next() -> Non
     versions = released()
     major, minor, _patch = max(map(ordered, versions.values()))
     coming = {f"{major}.{minor + 1}.0", f"{major + 1}.0.0"}
-    # The changelog does not announce private plugins.
-    known = coming | set(versions.values())
     wrong = {
         name: said
         for name, said in said_versions().items()
-        if (said != versions[name] if name in versions else said not in (known if "/_" in name else coming))
+        if (said != versions[name] if name in versions else said not in coming)
     }
     assert not wrong, f"what the changelog does not name yet says one of {sorted(coming)}"
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What `ansible-doc` shows of a module: two examples that its options allow, and what it returns as it really looks."""
+"""What `ansible-doc` shows of a public module: two examples that its options allow, and what it returns as it really looks."""
 
 from __future__ import annotations
 
@@ -13,9 +13,8 @@ import yaml
 
 ROOT = Path(__file__).resolve().parents[3]
 MODULES = sorted((ROOT / "plugins/modules").glob("*.py"))
+PUBLIC = [path for path in MODULES if not path.name.startswith("_")]
 PREFIX = "holdfast.persistence."
-# Required options that the action plugin of the module's name fills in.
-FILLED = {"_run_lock": {"id", "who"}}
 TYPES: dict[str, type | tuple[type, ...]] = {
     "str": str,
     "int": int,
@@ -54,25 +53,24 @@ def options(module: str) -> dict[str, Any]:
 
 def calls() -> Iterator[tuple[str, str, str, dict[str, Any]]]:
     """Yield (module that shows it, name of the task, module that it calls, options) of every example."""
-    for path in MODULES:
+    for path in PUBLIC:
         for task in documentation(path, "EXAMPLES"):
             for key, arguments in task.items():
                 if key.startswith(PREFIX):
                     yield path.stem, task["name"], key.removeprefix(PREFIX), arguments or {}
 
 
-@pytest.mark.parametrize("path", MODULES, ids=lambda path: path.stem)
+@pytest.mark.parametrize("path", PUBLIC, ids=lambda path: path.stem)
 def test_a_module_shows_two_examples_with_names(path: Path) -> None:
     examples = documentation(path, "EXAMPLES")
     names = [task.get("name", "") for task in examples]
     assert len(names) >= 2
     assert all(names)
     assert len(set(names)) == len(names)
-    # No task calls the actions to which other modules are routed.
-    assert any(PREFIX + path.stem in task for task in examples) or path.stem in ("_module", "_progress")
+    assert any(PREFIX + path.stem in task for task in examples)
 
 
-@pytest.mark.parametrize("path", MODULES, ids=lambda path: path.stem)
+@pytest.mark.parametrize("path", PUBLIC, ids=lambda path: path.stem)
 def test_a_module_shows_what_each_value_looks_like(path: Path) -> None:
     returned = documentation(path, "RETURN")
     assert [name for name, value in returned.items() if "sample" not in value] == []
@@ -96,8 +94,7 @@ def test_return_values_do_not_override_the_task_status(path: Path) -> None:
 def test_an_example_gives_options_that_there_are(task: str, module: str, arguments: dict[str, Any]) -> None:
     known = options(module)
     assert sorted(arguments.keys() - known.keys()) == [], task
-    given = arguments.keys() | FILLED.get(module, set())
-    assert [name for name, option in known.items() if option.get("required") and name not in given] == []
+    assert [name for name, option in known.items() if option.get("required") and name not in arguments] == []
     for name, value in arguments.items():
         allowed = known[name].get("choices")
         assert allowed is None or isinstance(value, list) or value in allowed or "{{" in str(value)
