@@ -259,7 +259,10 @@ def trim_zeros(path: str) -> int:
             data = stream.read(end - start).rstrip(b"\0")
             end = start + len(data)
         if end < size:
+            before = os.fstat(stream.fileno())
             os.ftruncate(stream.fileno(), end)
+            # The time of the last write decides whether a disconnected replica is behind.
+            os.utime(stream.fileno(), ns=(before.st_atime_ns, before.st_mtime_ns))
             os.fsync(stream.fileno())
     return size - end
 

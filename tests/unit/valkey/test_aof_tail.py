@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import os
 import runpy
 from pathlib import Path
 
@@ -20,3 +21,11 @@ def test_only_trailing_zeros_are_removed(tmp_path: Path, content: bytes, zeros: 
     path = tmp_path / "appendonly.aof.1.incr.aof"
     path.write_bytes(content + bytes(zeros))
     assert (trim_zeros(str(path)), path.read_bytes()) == (zeros, content)
+
+
+def test_repair_keeps_the_time_of_the_last_write(tmp_path: Path) -> None:
+    """Otherwise, a replica that outlived a long power failure would seem to have missed the primary's last writes."""
+    path = tmp_path / "appendonly.aof.1.incr.aof"
+    path.write_bytes(b"*1\r\n$4\r\nPING\r\n" + bytes(10))
+    os.utime(path, (1000, 1000))
+    assert (trim_zeros(str(path)), path.stat().st_mtime) == (10, 1000)
