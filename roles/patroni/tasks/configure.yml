@@ -84,9 +84,9 @@
         only_if: "{{ __patroni_start | default(true) }}"
     programs: "{{ cluster_plan.patroni.programs if __patroni_start | default(true) else [cluster_plan.patroni.start_check] }}"
   vars:
+    # A member that is not in this run may have data, even if it is declared down.
     __patroni_may_bootstrap: >-
       {{ __patroni_start | default(true)
-         and ansible_play_hosts | map('extract', hostvars) | selectattr('__patroni_data', 'defined')
-             | map(attribute='__patroni_data.has_data', default=false) is not any }}
+         and cluster_plan.groups.postgresql | map('extract', hostvars, ['__patroni_data', 'has_data']) | map('default', true) is not any }}
   register: __patroni_configured
   throttle: "{{ 1 if cluster_plan.patroni.enables_watchdog else 0 }}"
