@@ -7,6 +7,7 @@ A database is restored under a temporary name and swapped in only when it is com
 from __future__ import annotations
 
 import contextlib
+import hashlib
 import json
 import time
 from collections.abc import Iterator, Mapping, Sequence
@@ -35,6 +36,8 @@ from .dump import (
 from .selection import DesiredState
 
 SWAP_SECONDS = 60
+# PostgreSQL truncates longer identifiers (NAMEDATALEN - 1).
+_NAME_BYTES = 63
 
 
 @dataclass(frozen=True)
@@ -146,10 +149,17 @@ def _require_roles(server: Server, dump: Dump) -> None:
         )
 
 
+def _append_suffix(name: str, suffix: str) -> str:
+    """Return a database name that ends with `suffix`. If PostgreSQL truncated it, it could name the original database."""
+    if len((name + suffix).encode()) > _NAME_BYTES:
+        suffix = f"_{hashlib.sha256(name.encode()).hexdigest()[:8]}{suffix}"
+    return name.encode()[: _NAME_BYTES - len(suffix)].decode(errors="ignore") + suffix
+
+
 @contextlib.contextmanager
 def _filled(server: Server, desired: DesiredState, dump: Dump, into: str) -> Iterator[str]:
     """Restore the dump into a temporary database and yield its name. The database is dropped unless the block renames it."""
-    name = f"{into}_restoring"
+    name = _append_suffix(into, "_restoring")
     # A database with this name can only be left over from an interrupted run.
     server.do(f"DROP DATABASE IF EXISTS {identifier(name)} WITH (FORCE)")
     server.do(create_statement(name, dump.properties))
@@ -236,7 +246,7 @@ WHERE c.relkind IN ('r', 'p') AND n.nspname NOT LIKE 'pg\\_%' AND n.nspname <> '
 
 def _swap(server: Server, name: str, into: str, exists: bool) -> str:
     """Atomically swap in the restored database. Return the new name of the previous database, if any."""
-    kept = f"{into}_before_{clock.now():%Y%m%dT%H%M%S}" if exists else ""
+    kept = _append_suffix(into, f"_before_{clock.now():%Y%m%dT%H%M%S}") if exists else ""
     renames = [f"ALTER DATABASE {identifier(into)} RENAME TO {identifier(kept)}"] if exists else []
     renames.append(f"ALTER DATABASE {identifier(name)} RENAME TO {identifier(into)}")
     deadline = time.monotonic() + SWAP_SECONDS

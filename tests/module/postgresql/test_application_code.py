@@ -326,3 +326,14 @@ def test_upgrade_refreshes_a_view_as_its_owner_would(shop: Shop, old: Server, qu
 def test_schema_file_can_fill_a_table_with_row_security(shop: Shop) -> None:
     shop.declare(sql=SECURED, access=[{"schema": "sales", "sql": "file"}])
     assert shop.server.query("SELECT count(*) FROM sales.secured", "shop") == 1
+
+
+@pytest.mark.parametrize("tables", [(), ("public.customers",)], ids=["database", "table"])
+def test_restore_keeps_a_database_with_the_longest_name(shop: Shop, tables: tuple[str, ...]) -> None:
+    name = "ä" * 31 + "a"
+    shop.server.query(f'CREATE DATABASE "{name}" TEMPLATE shop OWNER app')
+    shop.define("UPDATE public.customers SET email = 'newer'", name)
+    restore(shop, into=name, replace=True, tables=tables)
+    assert shop.server.query("SELECT email FROM public.customers", name) == "private@example.net"
+    kept = shop.server.query("SELECT max(datname::text) FROM pg_database WHERE datname ~ '_before_[0-9T]{15}$'")
+    assert bool(kept) != bool(tables)
