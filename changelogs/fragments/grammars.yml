@@ -21,3 +21,4 @@ bugfixes:
     endpoints.yml - escapes non-ASCII characters in ``application.properties``, and rejects a Valkey password with a comma
     for a .NET application.
   - restore_logical.yml - no longer drops the target database if its name is 63 bytes long.
+  - restore_logical.yml - restores dumps in which the name of an owner or a schema contains a space.

@@ -24,7 +24,9 @@ _LIST_SETTINGS = frozenset(
 _LIST_ITEM = re.compile(r'(?:"[^"]*")+|[^,\s]+')
 # A role's settings can contain line breaks, and the text after one is not a statement.
 _STATEMENT = re.compile(r"""^[A-Z](?:'[^']*'|"[^"]*"|[^'";])*;""", re.MULTILINE)
-_TOC = re.compile(r"^\d+; \d+ \d+ (?P<kind>[A-Z][A-Z ]*[A-Z]) (?P<schema>\S+) (?P<rest>.+) (?P<owner>\S+)$")
+# The first number after the semicolon is the OID of the entry's catalog. That of pg_class is 1259.
+_TABLE = re.compile(r"\d+; (?:1259 \d+ TABLE|0 \d+ TABLE (?P<data>DATA)) (?P<name>.+)")
+_SCHEMA = re.compile(r"\d+; \d+ \d+ SCHEMA - (?P<name>.+)")
 _CRON = re.compile(r"(EXTENSION -|COMMENT - EXTENSION) pg_cron |((ACL|COMMENT) - SCHEMA|[A-Z ]+) cron ")
 _SRIDS = re.compile(r"TABLE DATA \S+ spatial_ref_sys ")
 _ROLE_STATEMENT = re.compile(r'^(CREATE ROLE|ALTER ROLE|COMMENT ON ROLE|GRANT) ("(?:[^"]|"")+"|\S+?)[ ;]')
@@ -37,6 +39,8 @@ class Toc:
 
     tables: tuple[str, ...]
     owners: frozenset[str]
+    # The table and its owner, for each line that loads rows.
+    rows: Mapping[str, tuple[str, str]]
 
 
 @dataclass(frozen=True)
@@ -50,17 +54,26 @@ class Dump:
     listing: str
 
 
-def parse_toc(text: str) -> Toc:
-    """Parse the output of `pg_restore --list`."""
-    tables, owners = [], set()
-    for line in text.splitlines():
-        match = _TOC.match(line)
-        if not match:
-            continue
-        owners.add(match["owner"])
-        if match["kind"] == "TABLE":
-            tables.append(f"{match['schema']}.{match['rest']}")
-    return Toc(tuple(tables), frozenset(owners - {"-"}))
+def parse_toc(text: str, roles: Collection[str] = (), schemas: Collection[str] = ()) -> Toc:
+    """Parse the output of `pg_restore --list`. It does not quote names, so those with spaces are found among roles and schemas."""
+    entries = {}
+    for line in re.findall(r"^\d+; .*\S$", text, re.MULTILINE):
+        endings = (role for role in roles if line.endswith(f" {role}"))
+        owner = max(endings, key=len, default=line.rpartition(" ")[2])
+        entries[line] = line.removesuffix(f" {owner}"), owner
+    dumped = (match["name"] for entry, _owner in entries.values() if (match := _SCHEMA.fullmatch(entry)))
+    spaced = [name for name in (*schemas, *dumped) if " " in name]
+    tables, rows = [], {}
+    for line, (entry, owner) in entries.items():
+        if match := _TABLE.fullmatch(entry):
+            name = match["name"]
+            schema = max((one for one in spaced if name.startswith(f"{one} ")), key=len, default=name.partition(" ")[0])
+            table = f"{schema}.{name.removeprefix(f'{schema} ')}"
+            if match["data"]:
+                rows[line] = table, owner
+            else:
+                tables.append(table)
+    return Toc(tuple(tables), frozenset(owner for _entry, owner in entries.values()) - {"-"}, rows)
 
 
 @dataclass(frozen=True)
@@ -93,19 +106,13 @@ def passes(text: str) -> Passes:
     return found
 
 
-def data_tables(text: str) -> list[str]:
-    """Return the tables that have data in the output of `pg_restore --list`."""
-    matches = [_TOC.match(line) for line in text.splitlines()]
-    return [f"{match['schema']}.{match['rest']}" for match in matches if match and match["kind"] == "TABLE DATA"]
-
-
-def rows_by_owner(entries: Iterable[str], extension_tables: Collection[str]) -> dict[str, list[str]]:
-    """Return the lines of `pg_restore --list` that load an application's tables, by owner. extension_tables has `SCHEMA NAME` items."""
+def rows_by_owner(toc: Toc, entries: Iterable[str], extension_tables: Collection[str]) -> dict[str, list[str]]:
+    """Return the lines of `pg_restore --list` that load an application's tables, by owner."""
     found: dict[str, list[str]] = {}
     for line in entries:
-        match = re.fullmatch(r"\d+; \d+ \d+ TABLE DATA (?P<table>.*) (?P<owner>.*)", line)
-        if match and match["table"] not in extension_tables:
-            found.setdefault(match["owner"], []).append(line)
+        table, owner = toc.rows.get(line, ("", ""))
+        if table and table not in extension_tables:
+            found.setdefault(owner, []).append(line)
     return found
 
 

@@ -25,7 +25,6 @@ from .context import Context
 from .dump import (
     Dump,
     create_statement,
-    data_tables,
     parse_toc,
     passes,
     property_statements,
@@ -101,8 +100,12 @@ def load(
     # Dumps of earlier releases lack some properties, which are then taken from the database that is replaced.
     current = logical.read_properties(server.query, into) if exists else {}
     listing = _list(server.context, folder)
-    dump = Dump(folder, {**current, **properties}, parse_toc(listing), listing)
-    _require_roles(server, dump)
+    roles = set(server.query("SELECT rolname FROM pg_roles").splitlines())
+    # A data-only dump does not list its schemas.
+    is_data_only = exists and desired.kind == "data"
+    schemas = server.query("SELECT nspname FROM pg_namespace", into).splitlines() if is_data_only else []
+    dump = Dump(folder, {**current, **properties}, parse_toc(listing, roles, schemas), listing)
+    _require_roles(roles, dump)
     if desired.kind == "data":
         return _load_data(server, dump, into, exists, check)
     if desired.tables:
@@ -139,8 +142,7 @@ def _list(context: Context, folder: str) -> str:
     return run_program([logical.program(context, "pg_restore"), "--list", folder], what="pg_restore --list")
 
 
-def _require_roles(server: Server, dump: Dump) -> None:
-    known = set(server.query("SELECT rolname FROM pg_roles").splitlines())
+def _require_roles(known: set[str], dump: Dump) -> None:
     missing = sorted(required_roles(dump) - known)
     if missing:
         raise Refusal(
@@ -182,7 +184,7 @@ _TIMESCALEDB = "SELECT extnamespace::regnamespace FROM pg_catalog.pg_extension W
 
 
 _EXTENSION_TABLES = """
-SELECT nspname || ' ' || relname FROM pg_depend JOIN pg_class c ON c.oid = objid JOIN pg_namespace n ON n.oid = relnamespace
+SELECT nspname || '.' || relname FROM pg_depend JOIN pg_class c ON c.oid = objid JOIN pg_namespace n ON n.oid = relnamespace
 WHERE classid = c.tableoid AND deptype = 'e'
 """
 
@@ -195,9 +197,11 @@ def _restore_entries(
         server.run("pg_restore", database, *arguments, given="\n".join(entries) + "\n", **settings)
 
 
-def _split_rows(server: Server, database: str, entries: Sequence[str]) -> tuple[dict[str, list[str]], list[str]]:
+def _split_rows(
+    server: Server, dump: Dump, database: str, entries: Sequence[str]
+) -> tuple[dict[str, list[str]], list[str]]:
     """Return the entries that load an application's tables, by owner, and those that are left to the superuser."""
-    rows = rows_by_owner(entries, set(server.query(_EXTENSION_TABLES, database).splitlines()))
+    rows = rows_by_owner(dump.toc, entries, set(server.query(_EXTENSION_TABLES, database).splitlines()))
     taken = {line for lines in rows.values() for line in lines}
     return rows, [line for line in entries if line not in taken]
 
@@ -208,7 +212,7 @@ def _restore(server: Server, dump: Dump, database: str, jobs: int) -> None:
     restore(entries.extensions)
     if schema := server.query(_TIMESCALEDB, database):
         server.do(f"SELECT {schema}.timescaledb_pre_restore()", database)
-    rows, others = _split_rows(server, database, entries.main)
+    rows, others = _split_rows(server, dump, database, entries.main)
     restore(others, "--section=pre-data")
     restore(entries.catalog)
     restore(others, "--section=data", f"--jobs={jobs}")
@@ -268,7 +272,7 @@ def _load_data(server: Server, dump: Dump, into: str, exists: bool, check: bool)
         raise Refusal(
             f"Cannot load the data because database {into} does not exist. Nothing was changed. Restore the schema first"
         )
-    listed = data_tables(dump.listing)
+    listed = [table for table, _owner in dump.toc.rows.values()]
     present = set(server.query(_TABLE_NAMES, into).splitlines())
     missing = [table for table in listed if table not in present]
     if missing:
@@ -286,7 +290,9 @@ def _load_data(server: Server, dump: Dump, into: str, exists: bool, check: bool)
         )
     if not check:
         entries = passes(dump.listing)
-        rows, others = _split_rows(server, into, [*entries.extensions, *entries.catalog, *entries.main, *entries.cron])
+        rows, others = _split_rows(
+            server, dump, into, [*entries.extensions, *entries.catalog, *entries.main, *entries.cron]
+        )
         options = ["--data-only", "--single-transaction"]
         with server.as_application(into, limited.Scope(relations, ["INSERT"], skips_triggers=True)) as application:
             lines = [line for lines in rows.values() for line in lines]

@@ -337,3 +337,17 @@ def test_restore_keeps_a_database_with_the_longest_name(shop: Shop, tables: tupl
     assert shop.server.query("SELECT email FROM public.customers", name) == "private@example.net"
     kept = shop.server.query("SELECT max(datname::text) FROM pg_database WHERE datname ~ '_before_[0-9T]{15}$'")
     assert bool(kept) != bool(tables)
+
+
+def test_restore_accepts_spaces_in_owners_and_schemas(shop: Shop, old: Server) -> None:
+    old.ask(
+        """CREATE ROLE "shop owner" ROLE app; CREATE SCHEMA "EU sales" AUTHORIZATION "shop owner";
+        ALTER TABLE public.customers SET SCHEMA "EU sales"; ALTER TABLE "EU sales".customers OWNER TO "shop owner";""",
+        "shop",
+    )
+    shop.define("SELECT")
+    restore(shop, into="copy")
+    assert shop.callers()["check"] == LIMITED
+    old.ask('TRUNCATE "EU sales".customers', "copy")
+    restore(shop, "--data-only", into="copy", kind="data")
+    assert old.ask('SELECT count(*) FROM "EU sales".customers', "copy") == "1"

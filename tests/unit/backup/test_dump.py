@@ -44,7 +44,7 @@ def test_a_list_of_contents_tells_tables_and_owners():
     toc = dump.parse_toc(TOC)
     assert toc.tables == ("public.items", "sales.order lines")
     assert toc.owners == {"orderuser", "clerk"}
-    assert dump.data_tables(TOC) == ["public.items"]
+    assert list(toc.rows.values()) == [("public.items", "orderuser")]
 
 
 def test_roles_are_made_where_they_lack_and_the_clusters_own_are_left_alone():
