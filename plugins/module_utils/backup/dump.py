@@ -28,6 +28,7 @@ _STATEMENT = re.compile(r"""^[A-Z](?:'[^']*'|"[^"]*"|[^'";])*;""", re.MULTILINE)
 _TABLE = re.compile(r"\d+; (?:1259 \d+ TABLE|0 \d+ TABLE (?P<data>DATA)) (?P<name>.+)")
 _SCHEMA = re.compile(r"\d+; \d+ \d+ SCHEMA - (?P<name>.+)")
 _CRON = re.compile(r"(EXTENSION -|COMMENT - EXTENSION) pg_cron |((ACL|COMMENT) - SCHEMA|[A-Z ]+) cron ")
+_TIMESCALEDB = re.compile(r"TABLE DATA _timescaledb_((catalog|config) |internal bgw_)")
 _SRIDS = re.compile(r"TABLE DATA \S+ spatial_ref_sys ")
 _ROLE_STATEMENT = re.compile(r'^(CREATE ROLE|ALTER ROLE|COMMENT ON ROLE|GRANT) ("(?:[^"]|"")+"|\S+?)[ ;]')
 _GRANT_TO = re.compile(r'^GRANT ([A-Z ]+ ON PARAMETER \S+|"(?:[^"]|"")+"|\S+) TO ("(?:[^"]|"")+"|[^\s;]+)')
@@ -94,12 +95,14 @@ def passes(text: str) -> Passes:
     found = Passes()
     entries = [(match[0], match[1]) for match in re.finditer(r"^\d+; \d+ \d+ (.*)$", text, re.MULTILINE)]
     has_cron = any(entry.startswith("EXTENSION - pg_cron ") for _line, entry in entries)
+    # Without the extension, an application can create a schema with the same name, which the superuser must not load.
+    has_timescaledb = any(entry.startswith("EXTENSION - timescaledb ") for _line, entry in entries)
     for line, entry in entries:
         if has_cron and _CRON.match(entry):
             found.cron.append(line)
         elif re.match(r"(SCHEMA|EXTENSION) - ", entry) or (_SRIDS.match(entry) and "EXTENSION - postgis " in text):
             found.extensions.append(line)
-        elif re.match(r"TABLE DATA _timescaledb_(catalog|config) |TABLE DATA _timescaledb_internal bgw_", entry):
+        elif has_timescaledb and _TIMESCALEDB.match(entry):
             found.catalog.append(line)
         else:
             found.main.append(line)

@@ -351,3 +351,9 @@ def test_restore_accepts_spaces_in_owners_and_schemas(shop: Shop, old: Server) -
     old.ask('TRUNCATE "EU sales".customers', "copy")
     restore(shop, "--data-only", into="copy", kind="data")
     assert old.ask('SELECT count(*) FROM "EU sales".customers', "copy") == "1"
+
+
+def test_table_named_like_timescaledbs_catalog_is_restored_as_its_owner(shop: Shop) -> None:
+    shop.define("CREATE SCHEMA _timescaledb_catalog; ALTER TABLE customers SET SCHEMA _timescaledb_catalog")
+    restore(shop, into="copy")
+    assert shop.callers() == {"check": LIMITED, "index": LIMITED}
