@@ -24,7 +24,9 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest im
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.clone import Clone
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade import after, queries
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.logical import comparing, copying
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.logical.traces import Traces
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.server import Server
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.steps import COPY
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 from harness.callers import RECORDER, SHADOWS, TABLE, callers
 from postgresql.conftest import PASSWORD, USER, Authority, Database
@@ -357,3 +359,18 @@ def test_table_named_like_timescaledbs_catalog_is_restored_as_its_owner(shop: Sh
     shop.define("CREATE SCHEMA _timescaledb_catalog; ALTER TABLE customers SET SCHEMA _timescaledb_catalog")
     restore(shop, into="copy")
     assert shop.callers() == {"check": LIMITED, "index": LIMITED}
+
+
+def test_upgrade_ignores_an_applications_publication_of_the_same_name(shop: Shop, old: Server) -> None:
+    old.ask("CREATE TABLE public.others (); ALTER TABLE public.others REPLICA IDENTITY FULL", "shop")
+    shop.define(f"""CREATE PUBLICATION {COPY}; COMMENT ON PUBLICATION {COPY} IS '{{"public.others": "n"}}'""")
+    Traces(old, "1").remove("shop")
+    assert old.ask("SELECT relreplident FROM pg_class WHERE relname = 'others'", "shop") == "f"
+
+
+def test_upgrade_restores_the_replica_identities_that_it_changed(shop: Shop, old: Server) -> None:
+    traces, identity = Traces(old, "1"), "SELECT relreplident FROM pg_class WHERE relname = 'customers'"
+    traces.publish("shop", ["public.customers"], {"public.customers": "d"})
+    assert old.ask(identity, "shop") == "f"
+    traces.remove("shop")
+    assert old.ask(identity, "shop") == "d"

@@ -51,9 +51,9 @@ class Traces:
     def remove(self, database: str) -> None:
         """Drop a database's upgrade slots and publication, and restore its replica identities."""
         self.drop_slots("database = current_database()", database)
-        said = self._old.ask(
-            f"SELECT obj_description(oid, 'pg_publication') FROM pg_publication WHERE pubname = '{COPY}'", database
-        )
+        # The comment becomes part of a statement, and the owner of the database can create a publication with this name.
+        own = f"pg_publication p JOIN pg_roles r ON r.oid = pubowner WHERE pubname = '{COPY}' AND rolsuper"
+        said = self._old.ask(f"SELECT obj_description(p.oid, 'pg_publication') FROM {own}", database)
         for table, identity in json.loads(said or "{}").items():
             if self._old.ask(f"SELECT to_regclass({literal(table)}) IS NOT NULL", database) == "t":
                 self._change(f"ALTER TABLE ONLY {table} REPLICA IDENTITY {_IDENTITIES[identity]}", database)
