@@ -18,3 +18,4 @@ bugfixes:
   - >-
     A major upgrade no longer keeps clients locked out if the initial statistics cannot be collected. On PostgreSQL 16, it also analyzes
     indexes whose functions depend on the ``search_path``.
+  - The subscription of a logical upgrade no longer uses the ``role`` and timeouts of the database that it copies.

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import os
 import shutil
+import time
 from collections.abc import Iterator
 from dataclasses import dataclass
 from types import SimpleNamespace
@@ -374,3 +375,22 @@ def test_upgrade_restores_the_replica_identities_that_it_changed(shop: Shop, old
     assert old.ask(identity, "shop") == "f"
     traces.remove("shop")
     assert old.ask(identity, "shop") == "d"
+
+
+def test_upgrade_copies_rows_regardless_of_the_databases_role(shop: Shop, old: Server) -> None:
+    shop.define(f"{SECURED} ALTER POLICY positive ON secured USING (false)")
+    shop.server.query("CREATE DATABASE copy")
+    old.ask("CREATE TABLE public.secured (id int)", "copy")
+    Traces(old, "1").publish("shop", ["public.secured"], {})
+    # A subscription cannot create its slot on its own server.
+    old.ask("SELECT pg_create_logical_replication_slot('copy', 'pgoutput')", "shop")
+    new = SimpleNamespace(ask=lambda sql, _: old.ask(sql.replace("WITH (", "WITH (create_slot = false, "), "copy"))
+    copying.Copying._subscribe(cast("Any", SimpleNamespace(_old=old, _new=new)), "shop", "copy")
+    try:
+        wait_for_copy = "SELECT count(*) FROM pg_subscription_rel WHERE srsubstate IN ('s', 'r')"
+        deadline = time.monotonic() + 30
+        while not shop.server.query(wait_for_copy, "copy") and time.monotonic() < deadline:
+            time.sleep(0.05)
+        assert shop.server.query("SELECT count(*) FROM secured", "copy") == 1
+    finally:
+        old.ask(f"DROP SUBSCRIPTION {COPY}", "copy")

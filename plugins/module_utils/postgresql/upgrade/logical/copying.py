@@ -14,7 +14,7 @@ from ....progress.note import Note
 from ....progress.work import BYTES
 from ....refusal import Refusal
 from ...limited import set_owner_path
-from ...sql import identifier, literal
+from ...sql import conninfo, identifier, literal
 from .. import after, steps
 from .. import queries as of_server
 from . import prerequisites as needs
@@ -97,12 +97,13 @@ class Copying:
 
     def _subscribe(self, database: str, slot: str) -> None:
         """Create the subscription. This blocks until transactions already in progress have finished."""
-        where = {"host": self._old.socket_dir, "port": str(self._old.port), "user": self._old.user, "dbname": database}
+        where = {"host": self._old.socket_dir, "port": str(self._old.port), "user": self._old.user}
+        # The database's role could hide rows from the copy, and its timeouts could abort it. The subscriber chooses the encoding.
+        connection = f"{settings.conninfo(where)} {conninfo(database, client_encoding=None)}"
         options = f"slot_name = {literal(slot)}, streaming = on"
         with Note(f"Waiting for open transactions in {database} to finish"):
             self._new.ask(
-                f"CREATE SUBSCRIPTION {steps.COPY} CONNECTION {literal(settings.conninfo(where))} "
-                f"PUBLICATION {steps.COPY} WITH ({options})",
+                f"CREATE SUBSCRIPTION {steps.COPY} CONNECTION {literal(connection)} PUBLICATION {steps.COPY} WITH ({options})",
                 database,
             )
 
