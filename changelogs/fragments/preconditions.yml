@@ -11,5 +11,6 @@ breaking_changes:
 bugfixes:
   - All playbooks that stop, restart or promote a PostgreSQL member check the same preconditions. Previously, reboot.yml, update.yml, upgrade_release.yml and
     remove_node.yml stopped members while Patroni was paused or a switchover was scheduled.
-  - switchover.yml no longer promotes a replica that lacks an extension or another file that the primary's data needs.
+  - switchover.yml no longer promotes a replica that lacks an extension or another file that the primary's data needs,
+    or that is listed in ``cluster_hosts_down``.
   - site.yml no longer restarts a replica to add a logical slot if Patroni is paused or PostgreSQL could not start again.

@@ -23,6 +23,9 @@ QUERIES = {
 }
 # These actions choose a new primary, which empties unlogged tables.
 SWITCHING = ("roll", "switchover")
+NOT_INSPECTED = (
+    "could not be checked for missing files. Remove it from cluster_hosts_down if it is listed there, and run check.yml"
+)
 
 
 def list_queries(action: str) -> set[str]:
@@ -58,8 +61,10 @@ def decide(action: str, answers: Answers, exempt: Collection[str] = ()) -> dict[
         for query, subject in (("requirements", "the installed files"), ("member", "for unlogged tables"))
         for error in own.get(query, {}).get("errors", ())
     ]
+    # A member in cluster_hosts_down may be streaming again, without the packages that were installed in the meantime.
+    unknown = [one.name for one in cluster.replicas if one.name not in (*members, *exempt)]
     return {
         "problems": problems,
         "warnings": [] if problems else warnings,
-        "ineligible": preconditions.find_ineligible(members),
+        "ineligible": dict.fromkeys(unknown, NOT_INSPECTED) | preconditions.find_ineligible(members),
     }

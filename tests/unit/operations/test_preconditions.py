@@ -98,6 +98,22 @@ def test_services_that_do_not_respond_block_no_repair() -> None:
     assert decide("roll", silent)["warnings"] == ["Cannot check the installed files on node1: no response"]
 
 
+def test_replica_that_was_not_inspected_is_not_promoted() -> None:
+    found = answers()
+    # node2 is in cluster_hosts_down, but is streaming again.
+    del found["node2"]
+    found["node3"]["requirements"] = {"errors": ["no response"], "result": {}}
+    reasons = decide("switchover", found)["ineligible"]
+    assert sorted(reasons) == ["node2", "node3"]
+    assert "cluster_hosts_down" in reasons["node2"]
+
+
+def test_primary_that_was_not_inspected_can_be_left() -> None:
+    found = answers()
+    found["node1"]["requirements"] = {"errors": ["no response"], "result": {}}
+    assert decide("switchover", found)["ineligible"] == {}
+
+
 def test_leftover_that_works_nowhere_is_only_a_warning() -> None:
     members = {name: own["requirements"]["result"] for name, own in answers(node2=[LEFTOVER]).items()}
     assert [one.severity for one in preconditions.check_members(members)] == ["critical"]
