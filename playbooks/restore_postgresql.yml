@@ -13,7 +13,6 @@
   ansible.builtin.import_playbook: _common/preconditions.yml
   vars:
     __action: reconfigure
-    __precondition_hosts: postgresql
   when: __options.restore_action != 'cleanup'
 
 - name: Restore PostgreSQL

@@ -14,3 +14,4 @@ bugfixes:
   - switchover.yml no longer promotes a replica that lacks an extension or another file that the primary's data needs,
     or that is listed in ``cluster_hosts_down``.
   - site.yml no longer restarts a replica to add a logical slot if Patroni is paused or PostgreSQL could not start again.
+  - restore_postgresql.yml no longer stops PostgreSQL while etcd has an alarm. An etcd host that is down must be in ``cluster_hosts_down``.

@@ -1,9 +1,9 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 # Runs before a playbook stops, restarts or promotes a member. patroni/preconditions.py lists the rules and the values of __action.
-# __exempt_members: members whose installation is not checked. __precondition_hosts: the host pattern, for a playbook that does not use the etcd hosts.
+# __exempt_members: members whose installation is not checked.
 - name: Check the preconditions
-  hosts: "{{ __precondition_hosts | default('etcd:postgresql') }}{{ ':!__left_out' if '__left_out' in groups else '' }}"
+  hosts: "etcd:postgresql{{ ':!__left_out' if '__left_out' in groups else '' }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true

@@ -77,4 +77,4 @@ argument_specs:
         default: 3600
 # Required inventory groups. At least one group in each list must contain a host.
 needs: [[postgresql]]
-hosts: {uses: [postgresql, backup], requires: [etcd quorum]}
+hosts: {uses: [etcd, postgresql, backup], requires: [etcd quorum]}

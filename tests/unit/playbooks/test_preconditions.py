@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+import yaml
 
 from .play_files import IMPORT_PLAYBOOK, PLAYBOOKS, Task, content, tasks_of
 
@@ -83,6 +84,13 @@ def walk(path: Path, checked: set[str]) -> Iterator[tuple[str, str, bool]]:
 @pytest.mark.parametrize("path", PUBLIC, ids=lambda path: path.stem)
 def test_preconditions_are_checked_before_a_member_is_disrupted(path: Path) -> None:
     assert [name for _kind, name, is_checked in walk(path, set()) if not is_checked] == []
+
+
+@pytest.mark.parametrize("name", EXPECTED)
+def test_dedicated_etcd_hosts_are_queried(name: str) -> None:
+    uses = yaml.safe_load((PLAYBOOKS / f"specs/{name}.yml").read_text(encoding="utf-8"))["hosts"]["uses"]
+    assert {"etcd", "all", "every host"} & set(uses)
+    assert content(PLAYBOOKS / "_common/preconditions.yml")[0]["hosts"].startswith("etcd:postgresql")
 
 
 def test_every_known_disruption_is_detected() -> None:
