@@ -4,3 +4,4 @@ breaking_changes:
 bugfixes:
   - Playbooks no longer modify a host of a running cluster with the same name, such as a production address left in a copied inventory.
   - destroy.yml, remove_node.yml - do not delete running services on a host that the collection has not configured.
+  - remove_node.yml, rotate_certificates.yml, rotate_passwords.yml - fail instead of deploying a changed ``cluster_vip`` that preflight has not checked.

@@ -39,6 +39,9 @@ READ_OUTDATED = """(
 # The same check as mounts.missing, without the cost of starting Python.
 READ_MOUNTS = rf"""sed -n 's/%%/%/g; s/^{mounts.ASSERTION}//p' {mounts.DROP_IN.format("*")} 2>/dev/null | sort -u |
   while read -r path; do findmnt --nocanonicalize --mountpoint "$path" >/dev/null || echo "unmounted=$path"; done"""
+READ_VIP = r"sed -nE 's|^ +([^ ]+)/.* dev .VIP_INTERFACE$|vip=\1|p' /etc/keepalived/keepalived.conf 2>/dev/null"
+# These playbooks configure keepalived without a preflight, which checks that a new virtual IP is free.
+WITHOUT_PREFLIGHT = ("remove_node", "rotate_certificates", "rotate_passwords")
 # A refused connection also shows that the host is up.
 PROBE = "(said=$(LC_ALL=C timeout 5 bash -c {} 2>&1) || case $said in *refused*) ;; *) echo silent={};; esac) &"
 # Each line has the address and port of another host, as of the last site.yml.
@@ -67,7 +70,7 @@ class ActionModule(ActionBase):
         host, own = task_vars["inventory_hostname"], variables.of_host(self._loader, task_vars)
         try:
             script = f"{READ_NAME}; {READ_OUTDATED.format(tls=shlex.quote(str(own['cluster_tls_dir'])))}"
-            output = self._shell_output(f"{script}; sed 's/^/peer=/' {PEERS} 2>/dev/null; {READ_MOUNTS}")
+            output = self._shell_output(f"{script}; sed 's/^/peer=/' {PEERS} 2>/dev/null; {READ_VIP}; {READ_MOUNTS}")
             found = next(iter(values(output, "cluster")), "")
             if found and found != str(own["cluster_name"]):
                 raise Refusal(
@@ -80,6 +83,8 @@ class ActionModule(ActionBase):
                 self._require_same_cluster(values(output, "peer"), task_vars)
             if not found and options["playbook"] in ("destroy", "remove_node"):
                 self._require_unused(task_vars)
+            if found and options["playbook"] in WITHOUT_PREFLIGHT and "balancer" in task_vars["group_names"]:
+                require_deployed_vip(host, own, values(output, "vip"))
             if options["playbook"] == "destroy" and task_vars["__options"]["destroy_secrets"]:
                 require_own_secrets(own)
             if unmounted := ", ".join(values(output, "unmounted")):
@@ -164,6 +169,15 @@ def require_supported_release(host, own, outdated):
     # An external CA may issue all certificates. If the controller has a client CA, the host only has to receive it.
     if "ca" in outdated and own["tls_provider"] == "internal" and not has_client_ca(str(own["tls_folder"])):
         raise OutdatedError(f"{host} uses a single CA for members and clients", SINGLE_CA_STEP)
+
+
+def require_deployed_vip(host, own, deployed):
+    """Raise Refusal if a load balancer that stays in the cluster would be given a new virtual IP."""
+    if (vip := own["cluster_vip"]) and vip not in deployed and host != own.get("remove_node_host"):
+        raise Refusal(
+            f"cluster_vip is {vip}, but {host} is configured with {', '.join(deployed) or 'no virtual IP'}",
+            "Run site.yml first, which checks that the address is free, or revert cluster_vip",
+        )
 
 
 def require_own_secrets(own):

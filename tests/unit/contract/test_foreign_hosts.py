@@ -20,6 +20,7 @@ from ansible.parsing.dataloader import DataLoader
 from ansible_collections.holdfast.persistence.plugins.action._identify import ActionModule
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls import certificates
 
+ROOT = Path(__file__).resolve().parents[3]
 HOST = "127.0.0.3"
 PRODUCTION = ["127.0.0.1", "127.0.0.2", "127.0.0.4"]
 STAGING = ["127.0.1.1", "127.0.1.2", "127.0.1.4"]
@@ -94,6 +95,28 @@ def test_services_of_an_unconfigured_host_are_not_deleted(tmp_path: Path, playbo
     assert identify(tmp_path, "adopt", [])["cluster"] == ""
     systemctl.write_text("#!/bin/sh\n")
     assert identify(tmp_path, playbook, [])["cluster"] == ""
+
+
+@pytest.mark.usefixtures("peer")
+@pytest.mark.parametrize("playbook", ["remove_node", "rotate_certificates", "rotate_passwords"])
+def test_new_vip_is_not_deployed_without_a_preflight(tmp_path: Path, playbook: str) -> None:
+    def run(name: str, vip: str, **variables: Any) -> Any:
+        return identify(tmp_path, name, PRODUCTION, **{"group_names": ["balancer"], "cluster_vip": vip, **variables})
+
+    with pytest.raises(AnsibleActionFail, match=r"is configured with no virtual IP.*Run site\.yml"):
+        run(playbook, "192.0.2.10")
+    assert run(playbook, "192.0.2.10", group_names=["etcd"])["cluster"] == "orders"
+    assert run(playbook, "192.0.2.10", remove_node_host=HOST)["cluster"] == "orders"
+    assert run(playbook, "")["cluster"] == "orders"
+
+    (tmp_path / "keepalived").mkdir()
+    template = (ROOT / "roles/haproxy/templates/keepalived.conf.j2").read_text(encoding="utf-8")
+    config = template.replace("{{ cluster_plan.vip }}/{{ cluster_plan.vip_prefix }}", "192.0.2.100/24")
+    (tmp_path / "keepalived/keepalived.conf").write_text(config)
+    with pytest.raises(AnsibleActionFail, match=r"is 192\.0\.2\.10, but .* with 192\.0\.2\.100"):
+        run(playbook, "192.0.2.10")
+    assert run(playbook, "192.0.2.100")["cluster"] == "orders"
+    assert run("site", "192.0.2.10")["cluster"] == "orders"
 
 
 @pytest.mark.usefixtures("peer")
