@@ -221,6 +221,7 @@ claims:
       The cluster address is checked only if it is new.
     - V(vip_accepts) is true if the floating IP accepts connections. V(keepalived) is V(managed) or V(foreign) if keepalived is
       configured. V(own) lists the host's MAC addresses, and V(error) is set if the network could not be queried.
+    - V(foreign) lists the files under C(/etc) in which someone else has configured HAProxy, PgBouncer or Prometheus.
   type: dict
   returned: always
 recovery:
@@ -302,6 +303,15 @@ MARKERS = (
     *("holdfast/firewall.nft", "sysctl.d/60-holdfast.conf", "holdfast/web.yml"),
     *("systemd/system/prometheus*.service.d/holdfast.conf", "systemd/system/valkey-exporter-*.service"),
 )
+# For each configuration file, a line that the packaged file does not have, and the drop-ins that show that the service is ours.
+IN_USE = {
+    "haproxy/haproxy.cfg": (r"^[ \t]*bind\s", ("haproxy.service.d/sandbox.conf", "pgbouncer.service.d/holdfast.conf")),
+    "pgbouncer/pgbouncer.ini": (r"^[^;#\n]*\b(host|dbname)=", ("pgbouncer.service.d/holdfast.conf",)),
+    "prometheus/prometheus.yml": (
+        r"^[ -]*job_name:(?!\W*(prometheus|node)\W*$)",
+        ("prometheus.service.d/holdfast.conf",),
+    ),
+}
 # Matches the collection's policy and the one left behind by an interrupted package installation.
 OWN_POLICY = re.compile(r"#!/bin/sh\n(# Managed by Ansible \(holdfast|exit 101\n\Z)")
 COMPARE_RULES = "/usr/local/lib/holdfast/firewall-stands"
@@ -453,6 +463,12 @@ def inspect_claims(claims, etc):
     found = {
         "own": sorted({read_text(path).strip() for path in glob.glob("/sys/class/net/*/address")}),
         "keepalived": config.strip() and ("managed" if "/etc/keepalived/vip check" in config else "foreign"),
+        "foreign": [
+            file
+            for file, (line, drop_ins) in IN_USE.items()
+            if not any(os.path.exists(os.path.join(etc, "systemd/system", one)) for one in drop_ins)
+            and re.search(line, read_text(os.path.join(etc, file)), re.MULTILINE)
+        ],
     }
     # A load balancer that was just deleted from the inventory is still a peer. Those of a copied and renumbered host are not.
     listed = re.search(rf"unicast_src_ip {re.escape(address)}\s+unicast_peer {{([^}}]*)", config)

@@ -425,6 +425,22 @@ def vip_in_use(inventory: Inventory) -> Iterator[Problem]:
             )
 
 
+@rule("service_in_use")
+def service_in_use(inventory: Inventory) -> Iterator[Problem]:
+    """Reject a host on which a service that would be reconfigured already serves someone else."""
+    for host, probe in inventory.probed():
+        for file in probe.claims.get("foreign", ()):
+            if (group := "monitoring" if file.startswith("prometheus") else "balancer") in host.groups:
+                yield Problem(
+                    rule="service_in_use",
+                    hosts=(host.name,),
+                    subject=f"/etc/{file}",
+                    found="a configuration that this collection did not write, and would replace",
+                    allowed=f"no other use of this service on a host in the {group} group",
+                    remedy="Use another host. To take over the service, add this rule to preflight_skip_rules.",
+                )
+
+
 def _evaluate_vip(text: str, host: Host, inventory: Inventory) -> Iterator[Problem]:
     vip = parse_address(text)
     if vip is None:

@@ -270,3 +270,28 @@ def test_configured_peers_may_hold_the_vip(tmp_path, monkeypatch, address, confi
     claims = {"address": address, "vip": "192.0.2.100", "interface": "", "peers": []}
     found = host_probe.inspect_claims(claims, str(tmp_path))
     assert (found["keepalived"], found["vip"]) == expected
+
+
+@pytest.mark.parametrize(
+    ("file", "packaged", "added", "unit"),
+    [
+        ("haproxy/haproxy.cfg", "global\n\tssl-default-bind-options x\n", "frontend web\n\tbind :80\n", "pgbouncer"),
+        ("pgbouncer/pgbouncer.ini", "[databases]\n;bardb = host=localhost\n", "shop = host=db1\n", "pgbouncer"),
+        (
+            "prometheus/prometheus.yml",
+            "  - job_name: 'prometheus'\n  - job_name: node\n",
+            "  - job_name: node-web\n",
+            "prometheus",
+        ),
+    ],
+)
+def test_configuration_of_another_owner_is_detected(tmp_path, monkeypatch, *, file, packaged, added, unit):
+    def find_foreign(path, text):
+        (tmp_path / path).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / path).write_text(text)
+        return host_probe.inspect_claims({"address": "192.0.2.11", "vip": ""}, str(tmp_path))["foreign"]
+
+    monkeypatch.setattr(host_probe, "find_rivals", lambda *_arguments: [])
+    assert find_foreign(file, packaged) == []
+    assert find_foreign(file, packaged + added) == [file]
+    assert find_foreign(f"systemd/system/{unit}.service.d/holdfast.conf", "") == []

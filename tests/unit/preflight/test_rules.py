@@ -168,6 +168,11 @@ class TestNetwork:
         assert seen.rules() == []
         assert seen.variables(cluster_vip="192.0.2.100").rules() == ["vip_keepalived"]
 
+    def test_service_that_is_configured_for_something_else(self, sample):
+        assert sample.probe("node1", claims={"foreign": ["prometheus/prometheus.yml"]}).rules() == []
+        problem = sample.probe("node1", claims={"foreign": ["haproxy/haproxy.cfg"]}).only("service_in_use")
+        assert problem.subject == "/etc/haproxy/haproxy.cfg"
+
     def test_address_in_use_or_unchecked(self, sample):
         assert sample.probe("node1", claims={"address": ["02:00:00:00:00:09"]}).rules() == ["address_in_use"]
         assert sample.probe("node1", claims={"error": "Operation not permitted"}).only("address_unchecked").warning
