@@ -197,6 +197,19 @@ def last_proved(entries: Iterable[Entry], engine: str) -> Entry | None:
     return max(proved, key=lambda item: item.end, default=None)
 
 
+def find_failed_drill(entries: Sequence[Entry], engine: str) -> Entry | None:
+    """Return a backup whose drill failed, unless a newer one has been verified in its place.
+
+    A drill restores one backup from each repository, and one event archive of each series. Their results are independent.
+    """
+    for item in (item for item in entries if item.engine == engine and item.failed is not None):
+        peers = (one for one in entries if one.repository == item.repository)
+        verified = last_proved((one for one in peers if engine != "events" or one.series == item.series), engine)
+        if verified is None or verified.end <= item.end:
+            return item
+    return None
+
+
 def evaluate(entries: Sequence[Entry], limits: Mapping[str, Limits], now: float) -> list[Finding]:
     """Return the findings for each engine in limits."""
     return [finding for engine in sorted(limits) for finding in _evaluate_engine(entries, engine, limits[engine], now)]
@@ -229,19 +242,17 @@ def _evaluate_engine(entries: Sequence[Entry], engine: str, limit: Limits, now: 
                 "Run restore_drill.yml and review the result.",
             )
         )
-    for item in entries:
-        if item.engine == engine and item.failed is not None and item.end >= (proved.end if proved else 0):
-            findings.append(
-                Finding(
-                    "backup_drill_failed",
-                    "critical",
-                    engine,
-                    f"the restore drill failed for backup {item.label} in {item.repository}",
-                    "a successful restore drill",
-                    "Review the drill result, then take a new backup and verify it.",
-                )
+    if failed := find_failed_drill(entries, engine):
+        findings.append(
+            Finding(
+                "backup_drill_failed",
+                "critical",
+                engine,
+                f"the restore drill failed for backup {failed.label} in {failed.repository}",
+                "a successful restore drill",
+                "Review the drill result, then take a new backup and verify it.",
             )
-            break
+        )
     bad = [item for item in entries if item.engine == engine and not item.good]
     if bad:
         findings.append(

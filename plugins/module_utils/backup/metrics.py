@@ -8,7 +8,7 @@ from typing import Any
 
 from ..metrics.exposition import Sample, render
 from ..metrics.families import BACKUP
-from .backup_catalog import Entry, Limits, last_good, last_proved
+from .backup_catalog import Entry, Limits, find_failed_drill, last_good, last_proved
 
 
 def metrics(
@@ -45,9 +45,4 @@ def _engine(engine: str, entries: Sequence[Entry]) -> Iterator[Sample]:
     yield Sample("holdfast_backup_last_proved_timestamp_seconds", (proved.proved or 0) if proved else 0, labels)
     yield Sample("holdfast_backup_good", sum(entry.good for entry in entries), labels)
     yield Sample("holdfast_backup_last_good_bytes", good.bytes if good else 0, labels)
-    yield Sample("holdfast_backup_drill_failed", _last_drill_failed(entries), labels)
-
-
-def _last_drill_failed(entries: Iterable[Entry]) -> bool:
-    drilled = [(moment, entry) for entry in entries if (moment := max(entry.proved or 0, entry.failed or 0))]
-    return bool(drilled) and max(drilled, key=lambda pair: pair[0])[1].failed is not None
+    yield Sample("holdfast_backup_drill_failed", find_failed_drill(entries, engine) is not None, labels)

@@ -4,7 +4,9 @@
 from __future__ import annotations
 
 import json
+from dataclasses import replace
 
+import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import backup_catalog, manifest, proofs
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.metrics import metrics
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import repository
@@ -97,6 +99,23 @@ def test_failed_drill_is_reported_until_a_newer_backup_is_verified():
     failed = proof("20270110-000000F", "failed")
     assert "backup_drill_failed" in rules(limits, failed)
     assert "backup_drill_failed" not in rules(limits, failed, proof("20270110-000000F_20270111-000000D"))
+
+
+@pytest.mark.parametrize(
+    ("engine", "other"), [("postgresql", {"repository": "second"}), ("events", {"series": "events/marten/second"})]
+)
+def test_failed_drill_is_not_hidden_by_another_repository_or_archive(engine, other):
+    failed = replace(entries()[-1], engine=engine, failed=NOW - 60)
+    verified = replace(failed, end=failed.end + 60, failed=None, proved=NOW, **other)
+    limits = {engine: backup_catalog.Limits()}
+    assert [one.rule for one in backup_catalog.evaluate([verified, failed], limits, NOW)] == ["backup_drill_failed"]
+    assert f'holdfast_backup_drill_failed{{engine="{engine}"}} 1' in metrics([verified, failed], limits, NOW, {}, [])
+
+
+def test_failed_valkey_drill_is_cleared_by_a_newer_backup_of_another_type():
+    failed = replace(entries()[-1], engine="valkey", series="valkey/rdb", failed=NOW - 60)
+    verified = replace(failed, series="valkey/aof", end=failed.end + 60, failed=None, proved=NOW)
+    assert not backup_catalog.evaluate([verified, failed], {"valkey": backup_catalog.Limits()}, NOW)
 
 
 def test_the_last_verdict_counts():
