@@ -2,3 +2,4 @@
 # SPDX-License-Identifier: Apache-2.0
 bugfixes:
   - check - a failed restore drill is no longer hidden by a successful one in another repository or of another event archive.
+  - backup - ``BackupJobFailed`` fires for a job that was killed, and a failure is reported until a later run has succeeded.

@@ -226,8 +226,14 @@ def last_result(context: Context, name: str) -> dict[str, Any] | None:
     except (OSError, ValueError) as error:
         return {"state": "unreadable", "ok": False, "message": str(error)}
     if found.get("state") == "running" and not _is_alive(found):
-        return {**found, "state": "interrupted", "ok": False, "message": "the job was interrupted"}
+        found.pop("previous", None)
+        return {**found, "state": "interrupted", "end": found.get("start"), "message": "the job was interrupted"}
     return found
+
+
+def select_outcome(last: Mapping[str, Any] | None) -> Mapping[str, Any] | None:
+    """Return a job's last result if that run has ended. While it is in progress, return the failure that preceded it, if any."""
+    return last.get("previous") if last and last.get("state") == "running" else last
 
 
 def _is_alive(state: Mapping[str, Any]) -> bool:
@@ -323,13 +329,13 @@ def _evaluate_job(job: Mapping[str, Any], moment: float) -> list[Finding]:
                 remedy,
             )
         ]
-    if last and not last.get("ok") and last.get("state") != "running":
+    if (outcome := select_outcome(last)) and not outcome.get("ok"):
         return [
             Finding(
                 "backup_job_failed",
                 "warning",
                 job["name"],
-                " ".join(str(last.get("message", "")).split())[:400],
+                " ".join(str(outcome.get("message", "")).split())[:400],
                 "a successful run",
                 f"Fix the cause, then run `systemctl start holdfast-backup-{job['name']}.service`.",
             )
@@ -340,9 +346,9 @@ def _evaluate_job(job: Mapping[str, Any], moment: float) -> list[Finding]:
 def metrics(context: Context, collected: Collected, found_jobs: Sequence[Mapping[str, Any]]) -> str:
     """Return the metrics in Prometheus text format."""
     ended = [
-        {"name": job["name"], "ok": job["last"]["ok"], "end": manifests.seconds(job["last"]["end"])}
+        {"name": job["name"], "ok": outcome["ok"], "end": manifests.seconds(outcome["end"])}
         for job in found_jobs
-        if job["last"] and job["last"].get("end")
+        if (outcome := select_outcome(job["last"])) and outcome.get("end")
     ]
     up = {name: not problem for name, problem in collected.repositories.items()}
     return exposed.metrics(collected.entries, limits(context), clock.now().timestamp(), up, ended)

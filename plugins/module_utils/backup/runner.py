@@ -97,7 +97,12 @@ def _reported(context: Context, job: Job) -> Iterator[dict[str, Result]]:
         "pid": os.getpid(),
         "process_start": collect.process_start(os.getpid()),
     }
-    contexts.write_state(context, job.name, {**begun, "state": "running", "ok": False, "message": "in progress"})
+    running = {**begun, "state": "running", "ok": False, "message": "in progress"}
+    # A failure is reported until a run has succeeded. The metrics job would publish its own just as it succeeds.
+    last = collect.select_outcome(collect.last_result(context, job.name))
+    if last and not last.get("ok") and job.kind != "metrics":
+        running["previous"] = last
+    contexts.write_state(context, job.name, running)
     reported: dict[str, Result] = {}
     try:
         yield reported

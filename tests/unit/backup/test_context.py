@@ -99,6 +99,39 @@ def test_a_run_whose_process_is_gone_was_interrupted(tmp_path):
     assert collect.last_result(host(tmp_path), "full")["state"] == "interrupted"
 
 
+def report_job(tmp_path, name):
+    """Return the rules that a job's state violates, and whether the metrics report it as failed."""
+    found = [{"name": name, "since": 0, "scheduled": True, "last": collect.last_result(host(tmp_path), name)}]
+    arguments = (host(tmp_path), collect.Collected([], {}), found)
+    is_failed = f'holdfast_backup_task_ok{{task="{name}"}} 0' in collect.metrics(*arguments)
+    return [finding.rule for finding in collect.findings(*arguments)], is_failed
+
+
+def test_killed_job_is_reported_as_failed(tmp_path):
+    state = {"state": "running", "ok": False, "start": "2027-01-01T00:00:00Z", "pid": 1, "process_start": "before/1"}
+    context.write_state(host(tmp_path), "full", state)
+    assert report_job(tmp_path, "full") == (["backup_job_failed"], True)
+
+
+@pytest.mark.parametrize(("kind", "is_kept"), [("logical", True), ("metrics", False)])
+def test_failure_is_reported_until_a_run_has_succeeded(tmp_path, monkeypatch, kind, is_kept):
+    monkeypatch.setattr(context, "LOCKS", str(tmp_path / "locks"))
+    job, during = jobs.parse_one({"name": "job", "kind": kind, "calendar": "daily"}), []
+
+    def fail(_context, _job):
+        raise Refusal("The disk is full")
+
+    def succeed(_context, _job):
+        during.append(report_job(tmp_path, "job"))
+        return context.Result("done", {})
+
+    with pytest.raises(Refusal, match="disk is full"):
+        runner.run(host(tmp_path), job, {kind: fail})
+    for _run in range(2):
+        runner.run(host(tmp_path), job, {kind: succeed})
+    assert during == [(["backup_job_failed"], True) if is_kept else ([], False), ([], False)]
+
+
 def test_an_unknown_engine_is_refused():
     with pytest.raises(Refusal, match="'mysql'"):
         runner.jobs_for_now(["mysql"], "full", False, "here")
