@@ -270,6 +270,10 @@ def test_keys_that_are_there_are_kept_aside_and_come_back(
         done = run_module("valkey_restore", {**desired, "existing": "flush"})
         check_restored(servers, backup[2])
         assert client.get("old:7") is None
+        # The latest backup now holds the data that was just replaced.
+        assert f"restore_label={backup[1]}" in fail_module(
+            "valkey_restore", {**desired, "existing": "flush", "label": ""}
+        )
         run_module("valkey_restore", {**desired, "action": "rollback"})
         assert client.get("old:7") == "7"
         assert "has already been rolled back" in fail_module("valkey_restore", {**desired, "action": "rollback"})

@@ -220,6 +220,16 @@ def _should_resume(desired: DesiredState, last: State | None) -> bool:
     return resumes
 
 
+def _select_backup(directory: str, label: str, last: State | None, *, deep: bool) -> store.Found:
+    found = find(directory, label, deep=deep)
+    if last and not label and not last.returning and found.label == last.before:
+        raise Refusal(
+            f"The latest backup, {found.label}, contains the data that the last restore replaced",
+            f"Nothing was changed. To repeat that restore, set restore_label={last.label}. To undo it, set restore_action=rollback",
+        )
+    return found
+
+
 class Restoring:
     """One run of a restore."""
 
@@ -247,7 +257,7 @@ class Restoring:
                 f"A restore of {last.label} is unfinished ({self.record.path})",
                 f"Resume that restore (label={last.label}) or roll it back (action=rollback) before starting another",
             )
-        found = find(self.desired.backup_dir, label, deep=not going_on)
+        found = _select_backup(self.desired.backup_dir, label, last, deep=not going_on)
         if found.manifest is None:
             raise Refusal(f"{found.path} no longer has a manifest", "Specify the label of another backup")
         servers = self.target.servers(view)
