@@ -31,6 +31,16 @@
         __backup_now_all: "{{ ansible_play_hosts | map('extract', hostvars, '__backup_now_engines') | flatten | unique }}"
       run_once: true
 
+    - name: Check that the backups can be uploaded
+      ansible.builtin.assert:
+        that: ansible_play_hosts | map('extract', hostvars, ['cluster_plan', 'backup', 'has_offsite']) is any
+        fail_msg: >-
+          Nothing was backed up. backup_upload requires a target in backup_offsite and the first backup host.
+          Define a target and run the playbook without --limit, or remove backup_upload.
+        quiet: true
+      run_once: true
+      when: __options.backup_upload
+
     - name: Generate the backup set ID
       ansible.builtin.command:
         argv: [date, --utc, +%Y%m%dT%H%M%SZ]
@@ -59,13 +69,16 @@
         msg: "Would back up {{ __backup_now_engines | join(', ') }}."
       when: ansible_check_mode and __backup_now_engines | length > 0
 
-    - name: Verify that a backup was taken
+    # Only physical backups can be skipped, because they are taken on the primary or on the repository's host.
+    - name: Verify that a physical backup was taken
       ansible.builtin.assert:
-        that: ansible_play_hosts | map('extract', hostvars, '__program_result') | select('changed') | length > 0
+        that: ansible_play_hosts | map('extract', hostvars, '__program_result') | map(attribute='output.made.pgbackrest.skipped', default=true) is not all
         fail_msg: >-
-          Nothing was backed up because the primary is not among the selected hosts ({{ ansible_play_hosts | join(', ') }}). Find the primary with status.yml,
-          then rerun the playbook with that host included.
+          PostgreSQL has no new physical backup, because none of the selected hosts ({{ ansible_play_hosts | join(', ') }}) could take one.
+          Include the primary and the backup hosts in the run. A backup host needs a repository of type host, s3 or azure.
         quiet: true
       run_once: true
-      # A failed host has already reported its error.
-      when: not ansible_check_mode and ansible_play_hosts == ansible_play_hosts_all
+      when:
+        # A failed host has already reported its error.
+        - not ansible_check_mode and ansible_play_hosts == ansible_play_hosts_all
+        - "'postgresql' in ansible_play_hosts | map('extract', hostvars, '__backup_now_engines') | flatten"

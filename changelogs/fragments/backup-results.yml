@@ -4,3 +4,4 @@ bugfixes:
   - check - a failed restore drill is no longer hidden by a successful one in another repository or of another event archive.
   - backup - ``BackupJobFailed`` fires for a job that was killed, and a failure is reported until a later run has succeeded.
   - restore_valkey - repeating a restore without ``restore_label`` fails instead of loading the data that the first restore replaced.
+  - backup - fail if no host took the requested physical backup, or if ``backup_upload`` is set without an off-site target.

@@ -38,6 +38,8 @@ def run(context: Context, job: Job) -> Result:
     wanted = job.options.get("repositories") or list(repositories)
     if unknown := set(wanted) - set(repositories):
         raise Refusal(f"This host is not configured to back up to repository {', '.join(sorted(unknown))}")
+    if not wanted:
+        return Result("this host does not take the backups of any repository", {}, skipped=True)
     labels, stored, errors = [], 0, []
     protected: list[str] = []
     for name in wanted:

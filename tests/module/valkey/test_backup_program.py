@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import json
 import os
+import shlex
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -14,6 +15,7 @@ from typing import Any
 import pytest
 import valkey_load
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.valkey.restore_source import left
+from harness import playbook
 from run_module import ROOT, run_module
 from valkey_servers import PASSWORD, ValkeyServers
 
@@ -133,3 +135,45 @@ def test_nothing_is_verified_without_a_backup(program: Program, tmp_path: Path) 
         program._config = before
     assert status == 1
     assert "contains no Valkey backups" in text
+
+
+@pytest.mark.full
+@pytest.mark.parametrize(
+    ("variables", "expected"),
+    [
+        ({"backup_engines": ["valkey"]}, ""),
+        ({"backup_engines": ["postgresql", "valkey"]}, "PostgreSQL has no new physical backup"),
+        ({"backup_engines": ["valkey"], "backup_upload": True}, "backup_upload requires"),
+    ],
+    ids=["complete", "no repository", "no off-site target"],
+)
+def test_playbook_fails_unless_everything_requested_was_done(
+    program: Program, tmp_path: Path, variables: dict[str, Any], expected: str
+) -> None:
+    """The backup host cannot reach a disk repository, which is on the PostgreSQL hosts."""
+    config = json.loads(program._config.read_text())
+    config["pgbackrest"] = {"stanza": "test", "repositories": [{"number": 1, "name": "disk", "own": False}]}
+    (tmp_path / "backup.json").write_text(json.dumps({**config, "metrics_file": ""}))
+    command = [sys.executable, ROOT / "roles/backup/files/holdfast_backup.py", "--config", tmp_path / "backup.json"]
+    (tmp_path / "holdfast-backup").write_text(f'#!/bin/sh\nexec {shlex.join(map(str, command))} "$@"\n')
+    (tmp_path / "holdfast-backup").chmod(0o755)
+    (tmp_path / "secrets").mkdir(mode=0o700)
+    settings = {
+        "ansible_connection": "local",
+        "ansible_python_interpreter": sys.executable,
+        "ansible_become": False,
+        "cluster_name": "test",
+        "cluster_address": "127.0.0.1",
+        "cluster_secrets_dir": str(tmp_path / "secrets"),
+        "pgbackrest_repositories": [{"name": "disk", "type": "disk"}],
+    }
+    members = {"hosts": {"node1": {}}}
+    groups = {"postgresql": members, "valkey": members, "backup": {"hosts": {"backup1": {}}}}
+    (tmp_path / "hosts.json").write_text(json.dumps({"all": {"vars": settings, "children": groups}}))
+    environment = {"PATH": f"{tmp_path}:{program._path}", "PYTHONPATH": str(ROOT / ".link")}
+    done = playbook.run(
+        playbook.command([tmp_path / "hosts.json"], ROOT / "playbooks/backup.yml", [], variables),
+        {**os.environ, **playbook.SETTINGS, **environment},
+    )
+    assert bool(done.returncode) == bool(expected), done.failures
+    assert expected in done.failures
