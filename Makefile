@@ -20,7 +20,7 @@ SHELL_FILES = $(shell grep --files-with-matches --extended-regexp '^\#!/bin/(ba)
 	$$(git ls-files --cached --others --exclude-standard tools .ci inventories))
 # Tests of servers spend much of their time waiting, so three workers keep two cores busy.
 WORKERS ?= 3
-PYTEST = python -m pytest $(if $(SEED),--random-order-seed=$(SEED))
+PYTEST = python -m pytest --durations=10 $(if $(SEED),--random-order-seed=$(SEED))
 # A test that hangs fails after 15 minutes, with a stack trace.
 PARALLEL = --numprocesses=$(WORKERS) --dist=loadfile -o faulthandler_timeout=900 -o faulthandler_exit_on_timeout=true
 TEST_PACKAGES = . tools/lib.sh && install_packages zstd=zstd age=age rclone=rclone shellcheck=shellcheck ssh=openssh-client
@@ -85,17 +85,17 @@ unit: bootstrap ## Run the unit tests
 
 test: bootstrap ## Run lint, the unit, packaging and core module tests, and Molecule
 	@$(TEST_PACKAGES)
-	$(PYTEST) $(PARALLEL) --tier=test tests/packaging tests/module tests/unit
-	@tools/alongside 'make lint' tools/molecule
+	tools/stage 'Unit, packaging and core module tests' $(PYTEST) $(PARALLEL) --tier=test tests/packaging tests/module tests/unit
+	@tools/stage 'Molecule and lint' tools/alongside 'make lint' tools/molecule
 
 e2e: bootstrap ## Run sanity, the other module tests, and the end-to-end tests of CI (SELECT=MARKERS, SEED=N)
 	@$(TEST_PACKAGES)
 ifdef SELECT
 	$(PYTEST) --verbose --tier=e2e -m '$(SELECT)' tests/e2e tests/module
 else
-	$(PYTEST) $(PARALLEL) --tier=e2e -m 'not lab and not sanity' tests/e2e tests/module
-	tools/alongside '$(PYTEST) tests/e2e/test_sanity.py' \
-		$(PYTEST) --verbose --exitfirst --tier=e2e -m lab --all-playbooks --durations=0 --durations-min=5 tests/e2e
+	tools/stage 'Other module tests' $(PYTEST) $(PARALLEL) --tier=e2e -m 'not lab and not sanity' tests/e2e tests/module
+	tools/stage 'Lab tests and sanity' tools/alongside '$(PYTEST) tests/e2e/test_sanity.py' \
+		$(PYTEST) --verbose --exitfirst --tier=e2e -m lab --all-playbooks tests/e2e
 endif
 
 e2e-full: bootstrap ## Run all other tests, resuming from tests/RESULTS.md; takes hours (SELECT=MARKERS, SINCE=COMMIT)
