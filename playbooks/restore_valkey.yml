@@ -50,10 +50,12 @@
     - name: Report the result
       ansible.builtin.debug:
         msg: >-
-          {{ 'Would restore' if ansible_check_mode else 'Restored' }} {{ __restore.label or 'nothing (the cluster was empty before, and is empty again)' }}:
+          {{ 'Would restore' if ansible_check_mode else 'Restored' }} {{ __restore.label or __nothing }}:
           {{ __restore.key_count }} of {{ __restore.keys_total }} keys in {{ __restore.seconds }} s ({{ __restore.keys_per_second }} keys/s),
           {{ __restore.compared }} compared with the backup.
           {{ 'The previous data is saved as backup ' ~ __restore.before ~ '.' if __restore.before else '' }}
+      vars:
+        __nothing: "nothing ({{ 'the cluster was empty before, and is empty again' if __restore.emptied else 'the restore had not changed any keys' }})"
 
     - name: Wait for the replicas to catch up
       holdfast.persistence.valkey_replication_check:

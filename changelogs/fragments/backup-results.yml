@@ -5,3 +5,5 @@ bugfixes:
   - backup - ``BackupJobFailed`` fires for a job that was killed, and a failure is reported until a later run has succeeded.
   - restore_valkey - repeating a restore without ``restore_label`` fails instead of loading the data that the first restore replaced.
   - backup - fail if no host took the requested physical backup, or if ``backup_upload`` is set without an off-site target.
+  - restore_valkey - rolling back a restore with ``restore_existing=flush`` that had failed to back up the existing data no longer deletes that data.
+  - restore_valkey - a rollback reports an empty cluster only if it has emptied it, and names the correct backup in check mode.

@@ -47,6 +47,7 @@ options:
     description:
       - V(restore) starts or resumes a restore.
       - V(rollback) undoes the last restore. It flushes the cluster and loads the pre-restore backup, if one was taken.
+        If the restore has not changed any keys, the data is left as it is.
     type: str
     choices: [restore, rollback]
     default: restore
@@ -155,6 +156,11 @@ before:
   type: str
   returned: success
   sample: 20261126T041301Z
+emptied:
+  description: Whether a rollback deleted all keys because the cluster was empty before the restore.
+  type: bool
+  returned: success
+  sample: false
 seconds:
   description: Elapsed time in seconds.
   type: float
@@ -236,6 +242,7 @@ def reported(state: State, total: int) -> dict[str, Any]:
         "remaining": 0 if done else max(1, total - ended - state.keys),
         "compared": sum(part.compared for part in state.parts.values()),
         "before": state.before,
+        "emptied": not state.label and state.existing == restore.FLUSH,
         "seconds": round(state.seconds, 3),
         "keys_per_second": round(state.keys / state.seconds, 1) if state.seconds else 0.0,
     }
@@ -247,8 +254,7 @@ def run(module: AnsibleModule) -> dict[str, Any]:
     with contextlib.closing(Restoring(desired_from(module.params, label), options)) as restoring:
         if module.check_mode:
             if module.params["action"] == "rollback":
-                state = restoring.begun()
-                return {"changed": True, **reported(state, state.keys)}
+                return {"changed": True, **reported(restore.plan_rollback(restoring.begun()), 0)}
             state, manifest, _view = restoring.plan()
             return {"changed": True, **reported(state, sum(shard.keys for shard in restore.shards_of(manifest)))}
         with (

@@ -425,9 +425,29 @@ def test_an_unfinished_restore_goes_back_to_nothing(backup: tuple[Path, str, dic
         form(servers)
         desired = restoring(servers, tmp_path, label=backup[1], time_budget=0.01)
         run_module("valkey_restore", desired)
-        run_module("valkey_restore", {**desired, "action": "rollback"})
+        assert run_module("valkey_restore", {**desired, "action": "rollback"})["emptied"]
         assert set(servers.all("DBSIZE").values()) == {"0"}
         assert "No previous restore was found" in fail_module("valkey_restore", {**desired, "action": "rollback"})
+
+
+@pytest.mark.parametrize("existing", ["flush", pytest.param("replace", marks=pytest.mark.full)])
+def test_rollback_keeps_data_that_the_restore_failed_to_back_up(
+    backup: tuple[Path, str, dict[str, int]], tmp_path: Path, existing: str
+) -> None:
+    copied(backup, tmp_path)
+    with ValkeyServers("9.1", 3, settings=SETTINGS) as servers:
+        form(servers)
+        client = valkey_load.cluster_client(servers.ports[0], {})
+        client.set("only", "copy")
+        servers.all("ACL", "SETUSER", "default", "-sync", "-psync")
+        desired = restoring(servers, tmp_path, label=backup[1], existing=existing)
+        assert "NOPERM" in fail_module("valkey_restore", desired)
+        results = [
+            run_module("valkey_restore", {**desired, "action": "rollback"}, check=check) for check in (True, False)
+        ]
+        assert client.get("only") == "copy"
+        assert [(result["label"], result["emptied"]) for result in results] == [("", False)] * 2
+        client.close()
 
 
 def test_a_server_that_died_meanwhile_begins_again(backup: tuple[Path, str, dict[str, int]], tmp_path: Path) -> None:

@@ -242,3 +242,13 @@ def is_same(state: State | None, label: str, members: Iterable[str]) -> bool:
 def lost_keys(state: State, lasting: int) -> int:
     """Return the number of keys without a TTL that are missing from the cluster. lasting is the cluster's count of such keys."""
     return max(0, sum(part.lasting for part in state.parts.values()) - lasting)
+
+
+def plan_rollback(state: State) -> State:
+    """Return the first state of a rollback. If there is no backup to load, it has no label, and FLUSH empties the cluster."""
+    # Existing keys are not touched until they have been backed up.
+    is_written = state.reached in (READY, DONE) or (state.reached == KEPT and state.existing == FLUSH)
+    if is_written and state.before:
+        # The rollback runs as a regular restore of the previous data, so it can also be resumed.
+        return State(state.before, state.cluster, FLUSH, KEPT, state.before, returning=True)
+    return State("", state.cluster, FLUSH if is_written else REFUSE, DONE)

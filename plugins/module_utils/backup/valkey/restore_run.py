@@ -370,15 +370,13 @@ class Restoring:
             raise Refusal(
                 f"Backup {state.label} was restored into a different cluster", "Specify a node in the restored cluster"
             )
-        written = state.reached in (restore.READY, restore.DONE) or state.existing == restore.FLUSH
-        if written and state.before:
-            # The rollback runs as a regular restore of the previous data, so it can also be resumed.
-            begun = State(state.before, state.cluster, restore.FLUSH, restore.KEPT, state.before, returning=True)
-            return self.record.keep(begun)
-        if written:
+        rollback = restore.plan_rollback(state)
+        if rollback.label:
+            return self.record.keep(rollback)
+        if rollback.existing == restore.FLUSH:
             self.target.flush(view)
         self.record.forget()
-        return State("", state.cluster, restore.REFUSE, restore.DONE)
+        return rollback
 
 
 def available_memory() -> int:
