@@ -1,5 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
+breaking_changes:
+  - preflight - the new rule ``pgbackrest_unscheduled`` rejects a ``disk`` repository with a dedicated backup host, which never backed up to it.
 bugfixes:
   - check - a failed restore drill is no longer hidden by a successful one in another repository or of another event archive.
   - backup - ``BackupJobFailed`` fires for a job that was killed, and a failure is reported until a later run has succeeded.

@@ -128,6 +128,24 @@ def entry_faults(entry: Mapping[str, Any], inventory: Inventory) -> Iterator[_Fa
         )
 
 
+@rule("pgbackrest_unscheduled", reads=("pgbackrest_repositories",))
+def find_unscheduled(inventory: Inventory) -> Iterator[Problem]:
+    """Reject a disk repository if no PostgreSQL host has backup jobs, because only those hosts can access it."""
+    if any("postgresql" in host.groups for host in _schedulers(inventory)):
+        return
+    for host in inventory.members("postgresql"):
+        for subject, entry in _entries(host, "pgbackrest_repositories"):
+            if entry.get("type") == "disk":
+                yield Problem(
+                    rule="pgbackrest_unscheduled",
+                    hosts=(host.name,),
+                    subject=f"{subject}.type",
+                    found="'disk', which would get no scheduled backups because the backup host cannot access it",
+                    allowed="host, s3 or azure if there is a dedicated backup host",
+                    remedy="Mount the directory on the backup host and set type: host, or use an object store.",
+                )
+
+
 @rule("backup_target")
 def offsite_targets(inventory: Inventory) -> Iterator[Problem]:
     """Reject off-site targets with duplicate names or missing keys, which would otherwise go unnoticed until the first upload."""

@@ -705,6 +705,15 @@ def test_incomplete_or_duplicate_offsite_target_is_rejected(sample, targets, exp
     ] == expected
 
 
+@pytest.mark.parametrize(("backup", "is_rejected"), [(("backup1",), True), (("node1",), False), ((), False)])
+def test_disk_repository_needs_a_member_that_runs_backup_jobs(sample, backup, is_rejected):
+    bucket = {"name": "far", "type": "s3", "bucket": "b", "endpoint": "s3.example.net", "region": "r"}
+    repositories = [bucket, {"name": "nfs", "type": "disk", "shared": True}]
+    problems = sample.groups(backup=backup).variables(pgbackrest_repositories=repositories).verdict().problems
+    subjects = {item.subject for item in problems if item.rule == "pgbackrest_unscheduled"}
+    assert subjects == ({"pgbackrest_repositories[1].type"} if is_rejected else set())
+
+
 @pytest.mark.parametrize("locked", [None, False, True])
 def test_an_object_store_that_forgets_is_warned_of(sample, locked):
     place = {"name": "far", "type": "s3", "bucket": "b", "locked": locked}
