@@ -122,7 +122,7 @@ Valkey:
   sentinel_unhealthy: [warning, "Every Sentinel can perform a failover."]
 Backups:
   backups_answer: [critical, "The backup catalog can be read on every host that runs backup jobs."]
-  backup_overdue: [critical, "The latest successful backup is within the age limit in `backup_limits`. Informational for a new schedule."]
+  backup_overdue: [critical, "Each engine, pgBackRest repository and failing dump job has a backup within `backup_limits`. Informational for a new schedule."]
   backup_unproved: [critical, "A restore drill has verified a backup within the age limit. Informational for a new schedule."]
   backup_drill_failed: [critical, "No restore drill has failed since the last verified backup in the same repository."]
   backup_proof_unreadable: [warning, "All restore drill results are readable."]

@@ -9,3 +9,4 @@ bugfixes:
   - backup - fail if no host took the requested physical backup, or if ``backup_upload`` is set without an off-site target.
   - restore_valkey - rolling back a restore with ``restore_existing=flush`` that had failed to back up the existing data no longer deletes that data.
   - restore_valkey - a rollback reports an empty cluster only if it has emptied it, and names the correct backup in check mode.
+  - check - a recent backup in another pgBackRest repository, or a recent dump of another database, no longer hides ``backup_overdue``.

@@ -210,6 +210,15 @@ def find_failed_drill(entries: Sequence[Entry], engine: str) -> Entry | None:
     return None
 
 
+def _find_stalest(entries: Sequence[Entry], engine: str) -> Entry | None:
+    """Return the backup that the age limit applies to: for pgBackRest, the latest one in the repository that is furthest behind."""
+    if engine != POSTGRESQL:
+        return last_good(entries, engine)
+    names = sorted({item.repository for item in entries})
+    latest = (last_good((item for item in entries if item.repository == name), engine) for name in names)
+    return min(filter(None, latest), key=lambda item: item.end, default=None)
+
+
 def evaluate(entries: Sequence[Entry], limits: Mapping[str, Limits], now: float) -> list[Finding]:
     """Return the findings for each engine in limits."""
     return [finding for engine in sorted(limits) for finding in _evaluate_engine(entries, engine, limits[engine], now)]
@@ -217,14 +226,16 @@ def evaluate(entries: Sequence[Entry], limits: Mapping[str, Limits], now: float)
 
 def _evaluate_engine(entries: Sequence[Entry], engine: str, limit: Limits, now: float) -> list[Finding]:
     findings = []
-    good, proved = last_good(entries, engine), last_proved(entries, engine)
+    good, proved = _find_stalest(entries, engine), last_proved(entries, engine)
     if limit.good and (good is None or now - good.end > limit.good):
         findings.append(
             Finding(
                 "backup_overdue",
                 "critical",
                 engine,
-                f"the last valid backup is {age(now - good.end)} old ({good.label})" if good else "no valid backup",
+                f"the last valid backup is {age(now - good.end)} old ({good.label} in {good.repository})"
+                if good
+                else "no valid backup",
                 f"a backup within the last {age(limit.good)}",
                 "Run status.yml to see why the job failed or did not run, then run backup.yml.",
             )

@@ -294,7 +294,23 @@ def findings(context: Context, collected: Collected, found_jobs: Sequence[Mappin
         )
     for job in found_jobs:
         result += _evaluate_job(job, moment)
+        if job.get("kind") == "logical":
+            result += _evaluate_dumps(job, limits(context).get("logical", Limits()).good, moment)
     return result
+
+
+def _evaluate_dumps(job: Mapping[str, Any], limit: float, moment: float) -> list[Finding]:
+    """Report a dump job that fails beyond the age limit. In the catalog, a failing database looks the same as a dropped one."""
+    outcome = select_outcome(job["last"])
+    if not (limit and outcome) or outcome.get("ok"):
+        return []
+    span = moment - (manifests.seconds(outcome["last_success"]) if outcome.get("last_success") else job["since"])
+    if span <= limit:
+        return []
+    found = f"the job has not completed all of its dumps for {backup_catalog.age(span)}"
+    expected = f"a successful run within the last {backup_catalog.age(limit)}"
+    remedy = f"Fix the cause of the failure, then run `systemctl start {PREFIX}{job['name']}.service`."
+    return [Finding("backup_overdue", "critical", f"job {job['name']}", found, expected, remedy)]
 
 
 def _young(finding: Finding, wanted: Mapping[str, Limits], span: float) -> Finding:

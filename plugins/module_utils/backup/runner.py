@@ -89,17 +89,18 @@ def _function(job: Job, engines: Engines) -> Callable[[Context, Job], Result]:
 @contextlib.contextmanager
 def _reported(context: Context, job: Job) -> Iterator[dict[str, Result]]:
     """Record the start and the outcome of a job in its state file."""
+    last = collect.select_outcome(collect.last_result(context, job.name)) or {}
     begun: dict[str, Any] = {
         "job": job.name,
         "kind": job.kind,
         "set": context.set,
         "start": clock.stamp(),
+        "last_success": last.get("end" if last.get("ok") else "last_success"),
         "pid": os.getpid(),
         "process_start": collect.process_start(os.getpid()),
     }
     running = {**begun, "state": "running", "ok": False, "message": "in progress"}
     # A failure is reported until a run has succeeded. The metrics job would publish its own just as it succeeds.
-    last = collect.select_outcome(collect.last_result(context, job.name))
     if last and not last.get("ok") and job.kind != "metrics":
         running["previous"] = last
     contexts.write_state(context, job.name, running)

@@ -130,6 +130,22 @@ def test_a_backup_too_old_or_missing_is_told():
     assert {finding.found for finding in found if finding.where == "valkey"} == {"no valid backup"}
 
 
+def test_stale_repository_is_not_hidden_by_another():
+    stale = entries()[-1]
+    fresh = replace(stale, repository="second", end=NOW - 60)
+    limits = {"postgresql": backup_catalog.Limits(good=DAY)}
+    (finding,) = backup_catalog.evaluate([fresh, stale], limits, NOW)
+    assert (finding.rule, finding.severity) == ("backup_overdue", "critical")
+    assert f"{stale.label} in main" in finding.found
+    assert not backup_catalog.evaluate([fresh, replace(fresh, repository="main"), stale], limits, NOW)
+
+
+def test_last_dump_of_a_dropped_database_is_not_overdue():
+    dropped = replace(entries()[1], end=NOW - 9 * DAY)
+    fresh = replace(dropped, series="logical/full/bills", end=NOW - 60)
+    assert not backup_catalog.evaluate([fresh, dropped], {"logical": backup_catalog.Limits(good=DAY)}, NOW)
+
+
 def test_metrics_are_moments_that_grow_old_by_themselves():
     limits = {engine: backup_catalog.Limits(good=DAY) for engine in ("logical", "postgresql", "valkey")}
     text = metrics(entries(proof("20270110-000000F")), limits, NOW, {'ma"in': True}, [{"name": "a", "ok": 0, "end": 7}])

@@ -3,13 +3,21 @@
 
 from __future__ import annotations
 
+import contextlib
 import datetime
 import pathlib
 from typing import Any
 
 import pytest
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup import clock, collect
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup import (
+    backup_catalog,
+    clock,
+    collect,
+    jobs,
+    runner,
+)
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import context as contexts
+from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
 DUE = datetime.datetime(2026, 11, 29, 1, 30, tzinfo=datetime.UTC).timestamp()
 ELAPSE = """  Original form: Sun 01:30
@@ -52,3 +60,47 @@ def test_a_job_that_missed_its_first_time_is_named(tmp_path: pathlib.Path, monke
     assert rules(tmp_path, monkeypatch, late - 2) == []
     assert rules(tmp_path, monkeypatch, late, due=None) == []
     assert rules(tmp_path, monkeypatch, late, last={"ok": True, "state": "done"}, due=None) == []
+
+
+@pytest.mark.parametrize(
+    ("runs", "hours", "limit", "expected"),
+    [
+        ([True, False], 29, 30, ["backup_job_failed"]),
+        ([True, False], 31, 30, ["backup_job_failed", "backup_overdue"]),
+        ([True, False, False], 49, 50, ["backup_job_failed"]),
+        ([True, False, True], 49, 30, []),
+        ([False], 4, 30, ["backup_job_failed"]),
+        ([False], 6, 30, ["backup_job_failed", "backup_overdue"]),
+        ([True, False], 31, 0, ["backup_job_failed"]),
+    ],
+)
+def test_failing_dump_is_not_hidden_by_another_database(
+    tmp_path: pathlib.Path,
+    monkeypatch: pytest.MonkeyPatch,
+    *,
+    runs: list[bool],
+    hours: int,
+    limit: int,
+    expected: list[str],
+) -> None:
+    """The job runs daily, starting 25 hours after it was scheduled. `hours` counts from the first run."""
+    monkeypatch.setattr(contexts, "LOCKS", str(tmp_path / "locks"))
+    monkeypatch.setattr(clock, "now", lambda: datetime.datetime.fromtimestamp(now, datetime.UTC))
+    host = contexts.Context(
+        {"cluster": "lab", "state_dir": str(tmp_path), "limits": {"logical": {"good": limit * 3600}}}
+    )
+
+    def dump(_context: contexts.Context, _job: jobs.Job) -> contexts.Result:
+        if not next(results):
+            raise Refusal("The full dump of orders failed on every member")
+        return contexts.Result("done", {})
+
+    results = iter(runs)
+    for day in range(len(runs)):
+        now = DUE + day * 86_400
+        with contextlib.suppress(Refusal):
+            runner.run(host, jobs.Job("dumps", "logical", "daily"), {"logical": dump})
+    now = DUE + hours * 3600 + 1
+    fresh = backup_catalog.Entry("logical", "full", "bills", "local", "", now, now, 1)
+    dumps = job(name="dumps", kind="logical", last=collect.last_result(host, "dumps"))
+    assert [one.rule for one in collect.findings(host, collect.Collected([fresh], {}), [dumps])] == expected
