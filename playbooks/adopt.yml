@@ -99,6 +99,26 @@
       name: "{{ __options.adopt_name }}"
       certificate: "{{ cluster_plan.tls_dir }}/standalone.pem"
   tasks:
+    # A cluster that site.yml created also has a primary, but none of the server's data.
+    - name: Verify that an earlier run completed the cutover
+      when: __adopt.__adopt_done
+      block:
+        - name: Check whether the server would still have to be stopped
+          holdfast.persistence._postgresql_standalone:
+            state: stopped
+          check_mode: true
+          changed_when: false
+          register: __adopt_source
+
+        - name: Require a server that was stopped for the cutover
+          ansible.builtin.assert:
+            that: __adopt_source.adopted and __adopt_source.status != 'online'
+            fail_msg: >-
+              Nothing was changed. The cluster '{{ __adopt.cluster_plan.name }}' already has a primary, but it has not taken over from
+              {{ inventory_hostname }}, where PostgreSQL is {{ __adopt_source.status }} instead of stopped and disabled by this playbook.
+              Adopt the server into new hosts, or run destroy.yml first if you do not need the cluster's data.
+            quiet: true
+
     - name: Check that the server can be adopted
       holdfast.persistence._postgresql_standalone:
         state: checked

@@ -26,3 +26,4 @@ bugfixes:
   - rotate_passwords - fail if ``rotate_passwords_users`` names an unknown user, or if an unfinished rotation does not include a requested user.
   - reboot - ``reboot_force`` reboots all hosts, even if an earlier run was interrupted.
   - upgrade_postgresql - rolling back a logical upgrade after a password rotation sets the current passwords before the replicas start.
+  - adopt - fail instead of reporting that there is nothing to do if the cluster has a primary that did not take over from the standalone server.
