@@ -10,6 +10,9 @@ security_fixes:
     Database names, and the stored settings of databases and roles, can no longer change the connection or the SQL of a restore, an upgrade or
     an adoption.
   - A logical upgrade no longer builds statements from the comment on a publication that an application created.
+  - >-
+    check.yml - reads a Marten event store only as its owner, and ignores the ``search_path`` on pooled connections. In a shared database, one
+    application's code could run as another application.
 breaking_changes:
   - >-
     ``clone_sql`` runs with the privileges of the database's owner unless the entry has a ``role``. Probes run read-only and without superuser

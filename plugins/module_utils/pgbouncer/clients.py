@@ -102,18 +102,27 @@ def readings(driver: Any, pools: dict[str, Any], database: str, user: str, count
     with contextlib.ExitStack() as stack:
         for _connection in range(count):
             cursor = stack.enter_context(borrowed(driver, pools, database, user))
-            cursor.execute(leftovers.QUERY, (names, names))
+            cursor.execute(leftovers.QUERY, (names,))
             found.append(json.loads(cursor.fetchone()[0]))
     return found
 
 
-def stalled(cursor: Any, where: str) -> Iterator[Finding]:
-    """Yield findings for stalled projections. `cursor` must be in a transaction as the application user. Raises driver errors."""
-    cursor.execute("SET LOCAL statement_timeout = '5s'")
-    cursor.execute(projections.STORES)
-    for (schema,) in cursor.fetchall():
-        cursor.execute(projections.WAITING.format(schema=identifier(schema)))
-        yield from projections.findings(f"{where}, schema {schema}", cursor.fetchall())
+def stalled(driver: Any, pools: dict[str, Any], database: str, user: str, where: str) -> Iterator[Finding]:
+    """Yield findings for stalled projections in the stores that `user` can read. Raises driver errors.
+
+    Each store is read through its owner's login, and skipped if the owner's password is unknown.
+    """
+
+    def query(login: str, sql: str) -> Any:
+        with borrowed(driver, pools, database, login) as cursor:
+            cursor.execute("SET LOCAL statement_timeout = '5s'; SET LOCAL search_path = pg_catalog, pg_temp")
+            cursor.execute(sql)
+            return cursor.fetchall()
+
+    for schema, owner in query(user, projections.STORES):
+        if owner in pools["users"]:
+            rows = query(owner, projections.WAITING.format(schema=identifier(schema)))
+            yield from projections.findings(f"{where}, schema {schema}", rows)
 
 
 def left(host: str, pools: dict[str, Any]) -> Iterator[Finding]:
@@ -125,8 +134,7 @@ def left(host: str, pools: dict[str, Any]) -> Iterator[Finding]:
         where = f"{host}, pool {database}, user {user}"
         try:
             yield from leftovers.findings(where, readings(driver, pools, database, user, count))
-            with borrowed(driver, pools, database, user) as cursor:
-                yield from stalled(cursor, where)
+            yield from stalled(driver, pools, database, user, where)
         except driver.Error as error:
             yield Finding(
                 "pool_settings",
@@ -134,5 +142,5 @@ def left(host: str, pools: dict[str, Any]) -> Iterator[Finding]:
                 where,
                 f"cannot inspect the pool's connections: {' '.join(str(error).split())}",
                 "a successful query",
-                "Check the user's password in the inventory.",
+                "Check the inventory's passwords for this user and for the owners of the event stores that it can read.",
             )

@@ -16,13 +16,15 @@ TRACKED = ("client_encoding", "DateStyle", "TimeZone", "standard_conforming_stri
 # These belong to the inspecting transaction.
 _OWN = ("transaction_isolation", "transaction_read_only", "transaction_deferrable")
 # `changed` lists values from SET. `stored` lists the database and role defaults in effect when the connection was opened.
+# Every name is qualified, because setting a safe search_path would hide a leaked one.
 QUERY = """
-SELECT json_build_object(
-  'changed', (SELECT coalesce(json_object_agg(name, setting), '{}') FROM pg_settings
-              WHERE source = 'session' AND setting IS DISTINCT FROM reset_val AND lower(name) <> ALL (%s)),
-  'stored', (SELECT coalesce(json_object_agg(name, reset_val), '{}') FROM pg_settings WHERE source IN ('database', 'user', 'database user')
-             AND lower(name) <> ALL (%s) AND name NOT LIKE 'holdfast.%%'),
-  'cursors', (SELECT coalesce(json_agg(name), '[]') FROM pg_cursors WHERE is_holdable))::text
+WITH settings AS (SELECT * FROM pg_catalog.pg_settings WHERE pg_catalog.lower(name) OPERATOR(pg_catalog.<>) ALL (%s))
+SELECT pg_catalog.json_build_object(
+  'changed', (SELECT coalesce(pg_catalog.json_object_agg(name, setting), '{}') FROM settings
+              WHERE source OPERATOR(pg_catalog.=) 'session' AND (setting OPERATOR(pg_catalog.=) reset_val) IS NOT TRUE),
+  'stored', (SELECT coalesce(pg_catalog.json_object_agg(name, reset_val), '{}') FROM settings
+             WHERE source OPERATOR(pg_catalog.=) ANY ('{database,user,database user}') AND NOT pg_catalog.starts_with(name, 'holdfast.')),
+  'cursors', (SELECT coalesce(pg_catalog.json_agg(name), '[]') FROM pg_catalog.pg_cursors WHERE is_holdable))::pg_catalog.text
 """
 
 

@@ -13,11 +13,17 @@ from ..figures import span
 from ..findings import Finding
 
 PATIENCE_SECONDS = 300
-# Schemas containing an event store readable by the current user.
+# Schemas containing an event store readable by the current user, each with the user as which it is safe to read. Even planning a query
+# runs code that the owner of a table or its schema can attach at any time, so a store with several such owners has no safe user.
 STORES = """
-SELECT nspname FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace
+SELECT nspname, coalesce(min(rolname::text), session_user::text)
+FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace JOIN pg_database ON datname = current_database()
+LEFT JOIN pg_roles r
+  ON NOT rolsuper AND r.oid IN (relowner, CASE nspowner WHEN 'pg_database_owner'::regrole THEN datdba ELSE nspowner END)
 WHERE relname IN ('mt_events', 'mt_event_progression') AND has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT')
-GROUP BY 1 HAVING count(*) = 2 ORDER BY 1
+GROUP BY 1 HAVING count(DISTINCT c.oid) = 2 AND count(DISTINCT r.oid) <= 1
+  AND bool_and(rolcanlogin AND has_table_privilege(r.oid, c.oid, 'SELECT')) IS NOT FALSE
+ORDER BY 1
 """
 # Seconds since a projection last advanced or its next event arrived, whichever is later. This avoids flagging projections that are
 # catching up or idle. With per-tenant sequences, the projection name ends with the tenant ID.
