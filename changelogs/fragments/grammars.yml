@@ -22,3 +22,4 @@ bugfixes:
     for a .NET application.
   - restore_logical.yml - no longer drops the target database if its name is 63 bytes long.
   - restore_logical.yml - restores dumps in which the name of an owner or a schema contains a space.
+  - restore_logical.yml - restores data and single tables if a schema or table name contains a dot. Quote such a name in ``restore_tables``.

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from .. import own_users
-from ..postgresql.sql import identifier, literal, unquoted
+from ..postgresql.sql import identifier, join_table, literal, unquoted
 
 # List-valued settings that are stored already quoted (pg_dump's variable_is_guc_list_quote).
 _LIST_SETTINGS = frozenset(
@@ -69,7 +69,7 @@ def parse_toc(text: str, roles: Collection[str] = (), schemas: Collection[str] =
         if match := _TABLE.fullmatch(entry):
             name = match["name"]
             schema = max((one for one in spaced if name.startswith(f"{one} ")), key=len, default=name.partition(" ")[0])
-            table = f"{schema}.{name.removeprefix(f'{schema} ')}"
+            table = join_table(schema, name.removeprefix(f"{schema} "))
             if match["data"]:
                 rows[line] = table, owner
             else:

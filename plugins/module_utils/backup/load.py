@@ -17,7 +17,7 @@ from typing import Any
 
 from ..own_users import LIMITED, RESTORER
 from ..postgresql import limited, scram
-from ..postgresql.sql import PSQL_OPTIONS, conninfo, identifier, literal, qualified
+from ..postgresql.sql import PSQL_OPTIONS, TABLE_NAME, conninfo, identifier, literal, qualified, split_table
 from ..progress.command import run_program
 from ..refusal import Refusal
 from . import clock, logical
@@ -183,8 +183,8 @@ def _filled(server: Server, desired: DesiredState, dump: Dump, into: str) -> Ite
 _TIMESCALEDB = "SELECT extnamespace::regnamespace FROM pg_catalog.pg_extension WHERE extname = 'timescaledb'"
 
 
-_EXTENSION_TABLES = """
-SELECT nspname || '.' || relname FROM pg_depend JOIN pg_class c ON c.oid = objid JOIN pg_namespace n ON n.oid = relnamespace
+_EXTENSION_TABLES = f"""
+SELECT {TABLE_NAME} FROM pg_depend JOIN pg_class c ON c.oid = objid JOIN pg_namespace n ON n.oid = relnamespace
 WHERE classid = c.tableoid AND deptype = 'e'
 """
 
@@ -282,7 +282,7 @@ def _load_data(server: Server, dump: Dump, into: str, exists: bool, check: bool)
     used = [table for table in listed if _has_rows(server, into, table)]
     if used:
         raise Refusal(f"Table {used[0]} in {into} is not empty. Nothing was changed. Restore into empty tables")
-    relations = f"nspname || '.' || relname = ANY (ARRAY[{', '.join(map(literal, listed))}]::text[])"
+    relations = f"{TABLE_NAME} = ANY (ARRAY[{', '.join(map(literal, listed))}]::text[])"
     if triggers := server.query(_REPLICA_TRIGGERS.format(relations=relations), into):
         raise Refusal(
             f"These triggers in {into} would fire for the restored rows: {triggers}. Nothing was changed",
@@ -314,8 +314,8 @@ _REPLICA_TRIGGERS = """
 SELECT string_agg(tgname || ' on ' || tgrelid::regclass, ', ') FROM pg_trigger JOIN pg_class c ON c.oid = tgrelid
 JOIN pg_namespace n ON n.oid = relnamespace WHERE tgenabled IN ('A', 'R') AND tgtype & 4 = 4 AND {relations}
 """
-_TABLE_NAMES = """
-SELECT n.nspname || '.' || c.relname FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+_TABLE_NAMES = f"""
+SELECT {TABLE_NAME} FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
 WHERE c.relkind IN ('r', 'p') AND n.nspname NOT LIKE 'pg\\_%' AND n.nspname <> 'information_schema'
 """
 
@@ -347,7 +347,7 @@ def _load_tables(server: Server, desired: DesiredState, dump: Dump, exists: bool
         selected = [f"--table={qualified(table)}" for table in desired.tables]
         text = server.run("pg_dump", name, *selected)
         owner = _table_owner(server, name, desired.tables)
-        for schema in sorted({table.partition(".")[0] for table in desired.tables}):
+        for schema in sorted({split_table(table)[0] for table in desired.tables}):
             authorization = identifier(_schema_owner(server, name, schema))
             server.do(f"CREATE SCHEMA IF NOT EXISTS {identifier(schema)} AUTHORIZATION {authorization}", into)
         if kept:
@@ -366,9 +366,9 @@ def _load_tables(server: Server, desired: DesiredState, dump: Dump, exists: bool
     return {"database": into, "replaces": bool(there), "kept": kept, "tables": len(desired.tables)}
 
 
-_CHILDREN = """
-SELECT nspname || '.' || relname FROM pg_inherits JOIN pg_class c ON c.oid = inhrelid JOIN pg_namespace n ON n.oid = relnamespace
-WHERE inhparent = {table}::regclass ORDER BY 1
+_CHILDREN = f"""
+SELECT {TABLE_NAME} FROM pg_inherits JOIN pg_class c ON c.oid = inhrelid JOIN pg_namespace n ON n.oid = relnamespace
+WHERE inhparent = {{table}}::regclass ORDER BY 1
 """
 
 

@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from ..patroni.cluster import Member
-from ..postgresql.sql import PSQL_OPTIONS, conninfo
+from ..postgresql.sql import PSQL_OPTIONS, TABLE_NAME, conninfo
 from ..progress.command import run_program
 from ..refusal import Refusal
 from . import clock, store
@@ -154,8 +154,8 @@ def _dump(context: Context, member: Member, section: str, name: str, parallel: i
     return made
 
 
-UNLOGGED = """
-SELECT nspname || '.' || relname FROM pg_class JOIN pg_namespace n ON n.oid = relnamespace
+UNLOGGED = f"""
+SELECT {TABLE_NAME} FROM pg_class JOIN pg_namespace n ON n.oid = relnamespace
 WHERE relpersistence = 'u' AND relkind = 'r' ORDER BY 1
 """
 _PROPERTIES = """

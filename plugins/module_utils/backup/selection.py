@@ -3,17 +3,16 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from ..postgresql.sql import join_table, split_table
 from ..refusal import Refusal
 from .logical import SECTION_OPTIONS
 
 SOURCES = ("logical", "physical")
 _LONGEST = 63
-_TABLE = re.compile(r"^[^.]+\.[^.]+$")
 
 
 @dataclass(frozen=True)
@@ -52,7 +51,14 @@ def parse_desired(content: Mapping[str, Any]) -> DesiredState:
     if unknown:
         raise Refusal(f"Unknown restore option {', '.join(unknown)}")
     values = {key: value for key, value in content.items() if value is not None}
-    desired = DesiredState(**{**values, "tables": tuple(values.get("tables", ()))})
+    try:
+        tables = tuple(join_table(*split_table(name)) for name in values.get("tables", ()))
+    except ValueError as error:
+        raise Refusal(
+            f"{error} in restore_tables",
+            'Use schema.table, such as public.orders. Put a name that contains a dot in double quotes, as in "eu.sales".orders',
+        ) from error
+    desired = DesiredState(**{**values, "tables": tables})
     if desired.source not in SOURCES:
         raise Refusal(f"Unknown restore_source {desired.source!r}. Choose from {', '.join(SOURCES)}")
     if desired.kind not in (*SECTION_OPTIONS, "globals"):
@@ -69,9 +75,6 @@ def parse_desired(content: Mapping[str, Any]) -> DesiredState:
         raise Refusal(
             f"{desired.into or desired.database} is a system database. Restore into another database (restore_into)"
         )
-    wrong = [name for name in desired.tables if not _TABLE.match(name)]
-    if wrong:
-        raise Refusal(f"Invalid name {wrong[0]!r} in restore_tables. Use schema.table, such as public.orders")
     if desired.tables and desired.kind != "full":
         raise Refusal("restore_tables requires a full dump. Set restore_kind=full")
     if len(desired.into or desired.database) > _LONGEST - 24:

@@ -42,6 +42,12 @@ CONFIGURED_SETTINGS = """(
          CASE WHEN f.setting IS NULL THEN source ELSE 'configuration file' END AS source
   FROM pg_settings s LEFT JOIN (SELECT lower(name), setting, sourcefile FROM pg_file_settings WHERE applied) f
     ON source = 'client' AND f.lower = lower(name)) AS configured"""
+_NEEDS_QUOTES = '^"|[.]'
+# The equivalent of join_table for a row of pg_namespace and pg_class.
+TABLE_NAME = " || '.' || ".join(
+    f"CASE WHEN {part} ~ '{_NEEDS_QUOTES}' THEN quote_ident({part}) ELSE {part}::text END"
+    for part in ("nspname", "relname")
+)
 
 
 def identifier(name: str) -> str:
@@ -54,10 +60,22 @@ def unquoted(name: str) -> str:
     return name[1:-1].replace('""', '"') if name.startswith('"') else name
 
 
+def join_table(schema: str, name: str) -> str:
+    """Return `schema.table`, with quotes only around a part that would be ambiguous without them."""
+    return ".".join(identifier(part) if re.search(_NEEDS_QUOTES, part) else part for part in (schema, name))
+
+
+def split_table(table: str) -> tuple[str, str]:
+    """Return the schema and the name in `schema.table`, either of which may be quoted. Raises ValueError."""
+    part = r'("(?:[^"]|"")+"|[^."][^.]*)'
+    if not (match := re.fullmatch(rf"{part}\.{part}", table)):
+        raise ValueError(f"Invalid name {table!r}")
+    return unquoted(match[1]), unquoted(match[2])
+
+
 def qualified(table: str) -> str:
     """Quote a schema-qualified table name."""
-    schema, _dot, name = table.partition(".")
-    return f"{identifier(schema)}.{identifier(name)}"
+    return ".".join(map(identifier, split_table(table)))
 
 
 def literal(text: str) -> str:

@@ -394,3 +394,20 @@ def test_upgrade_copies_rows_regardless_of_the_databases_role(shop: Shop, old: S
         assert shop.server.query("SELECT count(*) FROM secured", "copy") == 1
     finally:
         old.ask(f"DROP SUBSCRIPTION {COPY}", "copy")
+
+
+@pytest.mark.full
+def test_restore_accepts_dots_in_schemas_and_tables(shop: Shop, old: Server) -> None:
+    shop.define(
+        """CREATE SCHEMA "a.b"; CREATE TABLE "a.b".c AS SELECT 1 AS id; CREATE TABLE "a.b".d ();
+        CREATE SCHEMA a; CREATE TABLE a."b.c" AS SELECT 2 AS id"""
+    )
+    both = """SELECT (SELECT id FROM "a.b".c), (SELECT id FROM a."b.c")"""
+    restore(shop, "--schema-only", into="copy", kind="schema")
+    restore(shop, "--data-only", into="copy", kind="data")
+    assert old.ask(both, "copy") == "1|2"
+    old.ask("""DROP SCHEMA "a.b" CASCADE; UPDATE a."b.c" SET id = 3""", "copy")
+    restore(shop, into="copy", tables=('"a.b".c',))
+    assert old.ask(both, "copy") == "1|3"
+    restore(shop, into="copy", tables=('a."b.c"',), replace=True)
+    assert old.ask(both, "copy") == "1|2"

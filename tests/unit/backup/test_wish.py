@@ -20,6 +20,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.refusal impor
             "Dumps do not support point-in-time recovery",
         ),
         ({"source": "logical", "database": "a", "tables": ["items"]}, "schema.table"),
+        ({"source": "logical", "database": "a", "tables": ["a.b.c"]}, "double quotes"),
         ({"source": "logical", "database": "a", "tables": ["public.items"], "kind": "data"}, "full dump"),
         ({"source": "logical", "database": "postgres"}, "a system database"),
         ({"source": "logical", "database": "a" * 60}, "too long"),
@@ -33,3 +34,9 @@ def test_what_cannot_be_restored_is_refused(desired, word):
 
 def test_desired_state_repr_hides_the_password():
     assert "secret" not in repr(parse_desired({"source": "logical", "database": "a", "password": "secret"}))
+
+
+def test_table_names_keep_only_necessary_quotes():
+    tables = ['"public"."Items"', 'a b.c"d', '"a.b".c', 'a."b.""c"']
+    desired = parse_desired({"source": "logical", "database": "a", "tables": tables})
+    assert desired.tables == ("public.Items", *tables[1:])
