@@ -64,19 +64,23 @@ class Drawer:
         self.drawn: set[str] = set()
         self._grammars = dict(list_places(table.VARIABLES, "")) | {"inventory_hostname": definitions.MEMBER}
 
+    def _find_grammar(self, place: str) -> Any:
+        return self._grammars.get(place) or table.select_for_secret(place)
+
     def _accepts(self, place: str, value: Any) -> bool:
         self.drawn.add(place)
-        return not list(find_violations(place, value, self._grammars.get(place) or table.select_for_secret(place)))
+        return not list(find_violations(place, value, self._find_grammar(place)))
 
     def text(self, place: str, stem: str = "", prefix: str = "", suffix: str = "") -> str:
-        """Return the stem with up to eight insertions, between a fixed prefix and suffix."""
+        """Return the stem with up to eight insertions, between a fixed prefix and suffix. A secret gets its maximum length."""
         stem = stem or "".join(self.random.choices(string.ascii_lowercase, k=12))
         assert self._accepts(place, prefix + stem + suffix), place
         for _attempt in range(8):
             position = self.random.choice((0, len(stem), *self.random.choices(range(len(stem)), k=3)))
             changed = stem[:position] + self.random.choice(FRAGMENTS) + stem[position:]
             stem = changed if self._accepts(place, prefix + changed + suffix) else stem
-        return prefix + stem + suffix
+        padding = "x" * (self._find_grammar(place).max_bytes - len((prefix + stem + suffix).encode()))
+        return prefix + stem[: len(stem) // 2] + padding + stem[len(stem) // 2 :] + suffix
 
     def path(self, place: str) -> str:
         """Return a path below the root directory."""

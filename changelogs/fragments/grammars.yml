@@ -5,6 +5,7 @@ breaking_changes:
     preflight - the new ``invalid_text`` rule rejects host names, variables and secret files that do not match their grammar, such as a
     password that ends with a line break or a Valkey user name that contains a space. Playbooks validate their own variables in the same way,
     and the role variables that they write.
+  - preflight - passwords are limited to 256 bytes, etcd passwords to 72 bytes, and passphrases and access keys to 4096 bytes.
   - etcd - values in ``etcd_extra_environment`` are quoted for systemd.
 bugfixes:
   - >-

@@ -113,12 +113,16 @@ TOKEN = Grammar("one line of text without spaces at the start or end", _NO_OUTER
 WORD = Grammar("letters, digits, underscores, dots and hyphens, not starting with a dot or hyphen", f"{_WORD}*")
 
 # Secrets. Files in INI format drop spaces at both ends of a value.
-PASSPHRASE = replace(TOKEN, scalars=False)
+# Passphrases and access keys also pass through environment variables, whose size the kernel limits.
+PASSPHRASE = replace(TOKEN, scalars=False, max_bytes=4096)
+# libpq reads lines of about 1000 bytes from a service file. PgBouncer's auth_file has a similar limit, and doubles quotes.
+_PASSWORD_BYTES = 256
 USER_PASSWORD = Grammar(
     "printable characters in Unicode normalization form NFKC, without spaces at the start or end",
     _NO_OUTER_SPACE,
     _is_normalized,
     secret=True,
+    max_bytes=_PASSWORD_BYTES,
 )
 # valkey_config expands these placeholders in the file that contains the replication password.
 SYSTEM_PASSWORD = replace(
@@ -126,9 +130,15 @@ SYSTEM_PASSWORD = replace(
     expected=f"{USER_PASSWORD.expected}, that are not a password hash and do not contain {{port}}, {{bus_port}} or {{since",
     pattern=_NO_HASH + r"(?!.*\{(port\}|bus_port\}|since))" + _NO_OUTER_SPACE,
 )
+# etcd hashes passwords with bcrypt, which rejects longer ones.
+ETCD_USER_PASSWORD = replace(USER_PASSWORD, max_bytes=72)
+ETCD_SYSTEM_PASSWORD = replace(SYSTEM_PASSWORD, max_bytes=ETCD_USER_PASSWORD.max_bytes)
 # Patroni's server decodes HTTP basic authentication as UTF-8, but its client encodes it as Latin-1.
 HTTP_PASSWORD = Grammar(
-    "printable ASCII characters without spaces at the start or end", r"(?! )[ -~]+(?<! )", secret=True
+    "printable ASCII characters without spaces at the start or end",
+    r"(?! )[ -~]+(?<! )",
+    secret=True,
+    max_bytes=_PASSWORD_BYTES,
 )
 # When it creates a cluster, Patroni quotes these without a connection, which fails outside ASCII and doubles backslashes,
 # and puts them in a DO block between $$ (patroni/postgresql/bootstrap.py, create_or_update_role).

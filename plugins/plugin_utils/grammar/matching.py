@@ -20,6 +20,7 @@ class Grammar:
     expected: a lowercase phrase for messages. pattern: a regular expression for the whole string. test: a further condition.
     optional: whether an empty string or null is accepted. scalars: whether YAML's numbers, booleans and dates are accepted.
     multiline: whether line breaks are accepted. secret: whether the value may contain a secret, which is then never shown.
+    max_bytes: the maximum length in UTF-8, or 0 for none.
     """
 
     expected: str
@@ -29,6 +30,7 @@ class Grammar:
     scalars: bool = False
     multiline: bool = False
     secret: bool = False
+    max_bytes: int = 0
 
 
 @dataclass(frozen=True)
@@ -108,6 +110,8 @@ def _diagnose(value: Any, grammar: Grammar) -> tuple[str, str] | None:
         return "a number, a boolean or a date", "Quote the value, so that YAML reads it as a string."
     text = str(value)
     has_control = _CONTROL.search(re.sub(r"[\r\n]", "", text) if grammar.multiline else text)
+    if not has_control and 0 < grammar.max_bytes < len(text.encode()):
+        return f"longer than {grammar.max_bytes} bytes", f"Use at most {grammar.max_bytes} bytes."
     if not has_control and re.fullmatch(grammar.pattern, text, re.DOTALL) and grammar.test(text):
         return None
     return _describe(text, grammar, has_control=bool(has_control))

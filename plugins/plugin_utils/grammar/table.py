@@ -12,12 +12,11 @@ from .matching import Entries, Grammar, Syntax
 _PASSWORDS = {
     "patroni": g.HTTP_PASSWORD,
     **{f"postgresql_{user}": g.BOOTSTRAP_PASSWORD for user in ("superuser", "replication", "rewind")},
-    **dict.fromkeys(
-        ("etcd_root", "etcd_patroni", "postgresql_dump", "pgbouncer", "pgbouncer_console"), g.SYSTEM_PASSWORD
-    ),
+    **dict.fromkeys(("etcd_root", "etcd_patroni"), g.ETCD_SYSTEM_PASSWORD),
+    **dict.fromkeys(("postgresql_dump", "pgbouncer", "pgbouncer_console"), g.SYSTEM_PASSWORD),
     **{f"valkey_{user}": g.SYSTEM_PASSWORD for user in ("admin", "replication", "backup", "monitor", "watcher")},
 }
-_SECRET_LINE = replace(g.LINE, optional=True, secret=True)
+_SECRET_LINE = replace(g.LINE, optional=True, secret=True, max_bytes=g.PASSPHRASE.max_bytes)
 _SYSCTL = Entries(g.SYSCTL, replace(g.VALUE, optional=False, secret=False))
 _QUERIES = [{"database": g.IDENTIFIER, "query": g.TEXT}]
 _OBJECT_STORE = {
@@ -82,7 +81,7 @@ VARIABLES: dict[str, Syntax] = {
     "etcd_extra_environment": Entries(g.VARIABLE, g.VALUE),
     "etcd_peer_name": optional(g.HOST),
     "etcd_previous_root_passwords": [replace(g.TEXT, scalars=False)],
-    "etcd_users": [{"name": g.USER, "password": g.USER_PASSWORD, "permissions": [{"prefix": g.LINE}]}],
+    "etcd_users": [{"name": g.USER, "password": g.ETCD_USER_PASSWORD, "permissions": [{"prefix": g.LINE}]}],
     "haproxy_listen_address": g.LISTENER,
     "haproxy_read_only_max_lag": g.LAG,
     "haproxy_synchronous_check": optional(g.HTTP_PATH),
