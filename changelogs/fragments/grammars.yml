@@ -21,6 +21,7 @@ bugfixes:
   - >-
     endpoints.yml - escapes non-ASCII characters in ``application.properties``, and rejects a Valkey password with a comma
     for a .NET application.
+  - endpoints.yml - rejects a password that contains ``${`` for a Java application, because Spring would expand it.
   - restore_logical.yml - no longer drops the target database if its name is 63 bytes long.
   - restore_logical.yml - restores dumps in which the name of an owner or a schema contains a space.
   - restore_logical.yml - restores data and single tables if a schema or table name contains a dot. Quote such a name in ``restore_tables``.

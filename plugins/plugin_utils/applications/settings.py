@@ -283,6 +283,12 @@ def _java(application: Application) -> dict[str, str]:
         if valkey.certificate:
             words[f"{bundle}.keystore.certificate"] = f"file:{application.file(CERTIFICATE)}"
             words[f"{bundle}.keystore.private-key"] = f"file:{application.file(KEY)}"
+    # Only Spring Framework 6.2 and later can escape a placeholder, and other readers of the file would keep the escape character.
+    if expanded := [key for key, value in words.items() if "${" in value]:
+        raise Refusal(
+            f"The value of {expanded[0]} for {application.name} contains ${{, which Spring reads as the start of a placeholder",
+            "Choose a password, user name or endpoints_path without ${.",
+        )
     # Properties files are read as ISO 8859-1, and have the same escape sequences as JSON.
     lines = [f"{key}={json.dumps(value)[1:-1]}" for key, value in words.items()]
     return {"application.properties": "\n".join([f"# {NOTE}", *lines, ""])}

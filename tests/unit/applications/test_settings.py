@@ -8,6 +8,7 @@ import json
 import shlex
 from dataclasses import replace
 from pathlib import Path
+from typing import Any
 
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
@@ -93,3 +94,17 @@ def test_properties_file_escapes_non_ascii_characters() -> None:
 def test_password_that_stackexchange_redis_would_split_is_rejected() -> None:
     with pytest.raises(Refusal, match="contains a comma"):
         files(replace(ORDERS, valkey=replace(VALKEY, password="one,two")))
+
+
+@pytest.mark.parametrize(
+    ("changes", "key"),
+    [
+        ({"postgresql": replace(POSTGRESQL, password="hunter${two}")}, "spring.datasource.password"),
+        ({"valkey": replace(VALKEY, password="hunter${two}")}, "spring.data.redis.password"),
+    ],
+)
+def test_password_that_spring_would_expand_is_rejected(changes: dict[str, Any], key: str) -> None:
+    with pytest.raises(Refusal, match=f"{key} .* placeholder") as caught:
+        files(replace(ORDERS, language="java", **changes))
+    assert "hunter" not in str(caught.value)
+    assert "hunter${two}" in files(replace(ORDERS, language="python", **changes))["environment"]
