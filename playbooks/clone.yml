@@ -78,8 +78,6 @@
 
 - name: Verify the backup passphrases and check for other clusters
   ansible.builtin.import_playbook: _common/check_destinations.yml
-  vars:
-    __destination_checks: [passphrases, owners]
 
 - name: Acquire the run lock
   ansible.builtin.import_playbook: _common/lock.yml

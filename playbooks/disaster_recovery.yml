@@ -72,6 +72,9 @@
 
 - name: Verify the backup passphrases
   ansible.builtin.import_playbook: _common/check_destinations.yml
+  vars:
+    # The restore checks for another primary, and the off-site targets are taken over.
+    __destination_checks: [passphrases]
   when: not (ansible_check_mode and __recovery_kit is changed)
 
 - name: Acquire the run lock

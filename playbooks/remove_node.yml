@@ -17,7 +17,7 @@
   vars:
     __playbook: remove_node
 
-- name: Verify the backup passphrases
+- name: Verify the backup passphrases and check for other clusters
   ansible.builtin.import_playbook: _common/check_destinations.yml
   vars:
     __leaving_host: "{{ __options.remove_node_host }}"

@@ -17,6 +17,9 @@
 
 - name: Verify the backup passphrases
   ansible.builtin.import_playbook: _common/check_destinations.yml
+  vars:
+    # The heartbeats from a former address would look like another cluster.
+    __destination_checks: [passphrases]
 
 - name: Acquire the run lock
   ansible.builtin.import_playbook: _common/lock.yml

@@ -7,7 +7,7 @@
   vars:
     __playbook: rotate_passwords
 
-- name: Verify the backup passphrases
+- name: Verify the backup passphrases and check for other clusters
   ansible.builtin.import_playbook: _common/check_destinations.yml
   tags: [always]
 

@@ -17,8 +17,6 @@
 
 - name: Verify the backup passphrases and check for other clusters
   ansible.builtin.import_playbook: _common/check_destinations.yml
-  vars:
-    __destination_checks: [passphrases, owners]
   tags: [pgbackrest, backup]
 
 - name: Prepare the hosts

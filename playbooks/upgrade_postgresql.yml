@@ -17,7 +17,7 @@
   vars:
     __action: reconfigure
 
-- name: Verify the backup passphrases
+- name: Verify the backup passphrases and check for other clusters
   ansible.builtin.import_playbook: _common/check_destinations.yml
 
 - name: Acquire the run lock

@@ -13,3 +13,4 @@ bugfixes:
   - site.yml and other playbooks - never deploy a backup passphrase that cannot open the existing backups.
   - backup role - pruning no longer deletes backups of another cluster.
   - pgbackrest role - members now list the archive correctly if a repository on the backup host has a path other than the default.
+  - remove_node.yml, rotate_certificates.yml, rotate_passwords.yml and upgrade_postgresql.yml - stop if another cluster uses a backup destination.

@@ -10,7 +10,7 @@
   tasks:
     - name: Check the backup repositories and off-site targets
       holdfast.persistence._status:
-        destinations: "{{ __destination_checks | default(['passphrases']) }}"
+        destinations: "{{ __destination_checks | default(['passphrases', 'owners']) }}"
       # The host that remove_node.yml removes may be unreachable.
       when:
         - inventory_hostname != __leaving_host | default('')

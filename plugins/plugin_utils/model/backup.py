@@ -120,10 +120,12 @@ def destinations(cluster: Cluster, host: Host) -> Plan:
     targets = host["backup_offsite"] if host.name in cluster.group("backup")[:1] else []
     if not (listed or targets):
         return {}
+    # The host that remove_node.yml is removing may still be the primary.
+    leaving = host["cluster_addresses"].get(host.variables.get("remove_node_host"))
     return {
         "checks": ["passphrases", "owners"],
         "cluster": host["cluster_name"],
-        "addresses": cluster.data_addresses(host),
+        "addresses": [*cluster.data_addresses(host), *only(leaving, str(leaving))],
         "repositories": [_without_secrets(entry, secrets.if_generated) for entry in listed],
         "offsite": [_offsite(target, secrets.if_generated) for target in targets],
     }

@@ -1,13 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
-"""No playbook deploys a backup passphrase, or writes one to a recovery kit, before it has been verified."""
+"""No playbook deploys a backup passphrase, or writes one to a recovery kit, before its destination has been checked."""
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from jinja2 import Template
+from plans import ADDRESSES, plan
 
-from .play_files import PLAYBOOKS, Task, tasks_in_order
+from .play_files import IMPORT_PLAYBOOK, PLAYBOOKS, Task, content, tasks_in_order
 
 
 def writes_passphrase(task: Task) -> bool:
@@ -29,3 +32,26 @@ def test_passphrases_are_verified_first(path: Path) -> None:
         if "destinations" in (task.get("holdfast.persistence._status") or {}):
             return
         assert not writes_passphrase(task), task["name"]
+
+
+# A kit deploys nothing, a recovery checks in its restore, and renumber.yml would mistake its former addresses for another cluster.
+@pytest.mark.parametrize(
+    "name", sorted({path.stem for path in WRITERS} - {"recovery_kit", "disaster_recovery", "renumber"})
+)
+def test_owners_are_checked(name: str) -> None:
+    def list_checks(path: Path) -> Iterator[str]:
+        for entry in content(path):
+            imported = entry.get(IMPORT_PLAYBOOK, "")
+            if imported.endswith("check_destinations.yml"):
+                (task,) = tasks_in_order(path.parent / imported)
+                template = Template(task["holdfast.persistence._status"]["destinations"])
+                yield template.render(entry.get("vars", {}))
+            elif imported:
+                yield from list_checks(path.parent / imported)
+
+    assert "owners" in next(list_checks(PLAYBOOKS / f"{name}.yml"))
+
+
+def test_primary_that_is_being_removed_is_not_another_cluster() -> None:
+    query = plan("backup1", remove_node_host="db1")["checks"]["queries"]["destinations"]
+    assert ADDRESSES["db1"] in query["addresses"]
