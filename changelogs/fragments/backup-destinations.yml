@@ -14,3 +14,4 @@ bugfixes:
   - backup role - pruning no longer deletes backups of another cluster.
   - pgbackrest role - members now list the archive correctly if a repository on the backup host has a path other than the default.
   - remove_node.yml, rotate_certificates.yml, rotate_passwords.yml and upgrade_postgresql.yml - stop if another cluster uses a backup destination.
+  - backup role - a copy of an inventory does not claim the off-site prefix of a cluster that was deployed with release 0.3.

@@ -43,6 +43,7 @@ OWNER = "holdfast-owner.json"
 # An engine's directory after encryption: one block of 16 bytes in base32hex (https://rclone.org/crypt/#name-encryption).
 _ENCRYPTED_NAME = re.compile(r"[0-9a-v]{26}")
 _OTHER_PREFIX = "Give each cluster its own prefix in backup_offsite"
+_TAKE_OVER = "run holdfast-backup claim --take-over on the backup host"
 # Longer than the job timeout.
 SIGNATURE_LASTS = datetime.timedelta(days=2)
 _BASE, _CRYPT = "base", "store"
@@ -232,18 +233,24 @@ def require_own(context: Context, target: Target, *, take_over: bool = False) ->
 
     A copy of the inventory has the same name and secrets, so the owner must also share an address with this cluster, or have been
     recorded by this host. Replacing some hosts, or renumbering all of them, therefore keeps the ownership.
-    take_over states that the owner's heartbeats have stopped. That counts only if the owner wrote them to a repository of this cluster.
+    take_over states that the owner's heartbeats have stopped. A recorded owner must have written them to a repository of this cluster.
     """
     location = target.base.partition(":")[2]
     if OWNER not in list_root(target):
-        # Release 0.3 wrote no such file.
-        copies = (found.manifest for engine in manifests.ENGINES for found in target.read(engine))
-        names = {manifest.cluster for manifest in copies if manifest}
+        # Release 0.3 wrote no such file. The cluster that uploaded the copies has at least one of the originals.
+        copies = [found for engine in manifests.ENGINES for found in target.read(engine) if found.manifest]
+        names = {found.manifest.cluster for found in copies if found.manifest}
         if names and context.cluster not in names:
             raise Refusal(f"{location} contains copies of cluster {', '.join(sorted(names))}", _OTHER_PREFIX)
+        originals = (found.sha256 for engine in manifests.ENGINES for found in store.read(context.backup_dir, engine))
+        if copies and not take_over and {found.sha256 for found in copies}.isdisjoint(originals):
+            raise Refusal(
+                f"{location} contains backups of a cluster named {context.cluster}, none of which is on this host",
+                f"{_OTHER_PREFIX}. If no other cluster uses it, {_TAKE_OVER}",
+            )
         return {}
     text = target.rclone("cat", f"{target.base}/{OWNER}", seconds=LIST_SECONDS)
-    remedy = f"{_OTHER_PREFIX}. If that cluster no longer exists, delete {location}/{OWNER}"
+    remedy = f"{_OTHER_PREFIX}. If that cluster no longer exists, delete {location}/{OWNER} and {_TAKE_OVER}"
     try:
         owner = json.loads(text)
         shares_host = owner["host_id"] in _host_ids(context) or set(owner["addresses"]) & set(context.addresses)

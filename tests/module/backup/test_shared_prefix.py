@@ -86,6 +86,19 @@ def test_prefix_without_an_owner_file_stays_with_its_cluster(
     assert offsite.claim(first, offsite.targets(first)[0])
 
 
+def test_copied_inventory_does_not_claim_a_prefix_without_an_owner_file(tmp_path: Path) -> None:
+    production, copy = host(tmp_path, "first"), host(tmp_path, "second")
+    upload_without_claim(production, 1)
+    # The same schedule produces the same label.
+    dump(copy, 1)
+    before = contents(tmp_path)
+    with pytest.raises(Refusal, match=r"none of which is on this host.*claim --take-over"):
+        offsite.upload(copy, UPLOAD)
+    assert contents(tmp_path) == before
+    assert offsite.require_own(production, offsite.targets(production)[0]) == {}
+    assert offsite.claim(copy, offsite.targets(copy)[0], take_over=True)
+
+
 def test_backups_of_another_cluster_neither_expire_nor_displace_ours(tmp_path: Path) -> None:
     ours, theirs = host(tmp_path, "disk"), host(tmp_path, "disk", "staging")
     for context, day in ((theirs, 1), (ours, 2), (theirs, 3)):
