@@ -40,7 +40,7 @@ PostgreSQL and Patroni:
   member_known: [critical, "All inventory members are registered in Patroni."]
   member_undeclared: [warning, "All Patroni members are in the inventory."]
   member_state: [warning or critical, "All members are running or streaming. A member that is starting or being cloned causes a warning."]
-  replica_streaming: [warning or critical, "All replicas are streaming. A replica that is catching up causes a warning."]
+  replica_streaming: [warning or critical, "All replicas, and the leader of a standby cluster, are streaming. A replica that is catching up causes a warning."]
   same_timeline: [critical, "All replicas are on the primary's timeline."]
   rewind_rights: [warning, "The `rewinder` user has the privileges that `pg_rewind` requires."]
   lag_bytes: [warning or critical, "Replay lag is below 16 MiB (256 MiB)."]

@@ -106,6 +106,7 @@ def check(
         findings += _members(patroni, declared, servers)
     primary = find_primary(servers, patroni)
     if primary is not None:
+        findings += _standby_leader(primary, patroni)
         findings += _replicas(primary, servers, patroni, limits)
         findings += _synchronous(primary, patroni, declared)
         findings += _rewind_rights(primary, declared)
@@ -237,6 +238,14 @@ def _members(patroni: PatroniView, declared: Declared, servers: list[Server]) ->
                 "pending_restart", "warning", member.name, "a changed setting requires a restart", "no pending restart"
             )
     yield from preconditions.check_patroni(patroni.cluster)
+
+
+def _standby_leader(leader: Server, patroni: PatroniView | None) -> Iterator[Finding]:
+    # Patroni reports such a leader as running.
+    if patroni is not None and patroni.standby_cluster and leader.is_replica and leader.receiver is None:
+        found = "not streaming from the other site"
+        remedy = "Check its PostgreSQL log and patroni_standby_cluster. Each standby cluster needs its own primary_slot_name."
+        yield Finding("replica_streaming", "critical", leader.name, found, "state streaming", remedy)
 
 
 def _replicas(primary: Server, servers: list[Server], patroni: PatroniView | None, limits: Limits) -> Iterator[Finding]:

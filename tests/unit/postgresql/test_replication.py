@@ -315,9 +315,17 @@ def test_no_primary_is_found():
 
 
 def test_a_standby_cluster_needs_no_server_that_takes_writes():
-    leader = replace(primary(synchronous_standby_names=""), in_recovery=True)
+    leader = primary(synchronous_standby_names="", in_recovery=True, receiver=WalReceiver("streaming", 4, "east:5432"))
     patroni = view(member("node1", role="standby_leader", state="streaming"), *view().cluster.members[1:], mode="off")
     assert check([leader, *HEALTHY[1:]], patroni, Declared(NAMES)) == []
+
+
+def test_standby_leader_that_does_not_stream_is_reported():
+    leader = primary(synchronous_standby_names="", in_recovery=True)
+    patroni = view(member("node1", role="standby_leader"), *view().cluster.members[1:], mode="off")
+    (finding,) = check([leader, *HEALTHY[1:]], patroni, Declared(NAMES))
+    assert (finding.rule, finding.severity, finding.where) == ("replica_streaming", "critical", "node1")
+    assert "primary_slot_name" in finding.remedy
 
 
 def test_a_replica_may_be_fed_by_another_replica():
