@@ -65,6 +65,12 @@ def start_all(units: list[Unit]) -> None:
             unit.start(waiting.pop(unit))
 
 
+def set_sentinel_timeout(shard: list[Unit], seconds: int) -> None:
+    for unit in shard:
+        if unit.sentinel_port:
+            unit.call("SENTINEL", "SET", "shop", "down-after-milliseconds", seconds * 1000, port=unit.sentinel_port)
+
+
 def full(*values: object) -> object:
     return pytest.param(*values, marks=pytest.mark.full)
 
@@ -85,12 +91,16 @@ def test_primary_with_damaged_files_hands_over(
 ) -> None:
     shard, _others = deploy(mode, version=version)
     primary = write(shard, "new")
+    # A failover must not hide a start that would have been allowed, so Sentinel waits until the start is being held.
+    set_sentinel_timeout(shard, 600)
     if when == "running":
         damage(primary)
     primary.stop()
     if when == "stopped":
         damage(primary)
-    primary.start()
+    starting = primary.begin_held_start() if mode == "replication" else None
+    set_sentinel_timeout(shard, 4)
+    primary.start(starting)
     assert_kept(shard)
 
 
@@ -174,9 +184,8 @@ def test_handover_needs_no_majority(deploy: Deploy) -> None:
 def test_clean_restart_does_not_promote_a_replica_that_is_behind(deploy: Deploy, mode: str) -> None:
     shard, _others = deploy(mode)
     primary = write(shard, "old")
-    for unit in shard if mode == "replication" else ():
-        # On a busy machine, the restart must still be too short for a failover.
-        unit.call("SENTINEL", "SET", "shop", "down-after-milliseconds", 60_000, port=unit.sentinel_port)
+    # On a busy machine, the restart must still be too short for a failover.
+    set_sentinel_timeout(shard, 60)
     primary.call("ACL", "SETUSER", "default", "-psync", "-sync")
     primary.call("CLIENT", "KILL", "TYPE", "replica")
     primary.call("SET", KEY, "new")
