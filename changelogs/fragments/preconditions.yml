@@ -15,3 +15,4 @@ bugfixes:
     or that is listed in ``cluster_hosts_down``.
   - site.yml no longer restarts a replica to add a logical slot if Patroni is paused or PostgreSQL could not start again.
   - restore_postgresql.yml no longer stops PostgreSQL while etcd has an alarm. An etcd host that is down must be in ``cluster_hosts_down``.
+  - switchover.yml, update.yml, reboot.yml, upgrade_release.yml and demote_cluster.yml no longer run during an unfinished PostgreSQL restore or major upgrade.

@@ -29,7 +29,7 @@ class Precondition:
     blocks: Sequence[str]
 
 
-# By rule ID. The etcd rules are evaluated in etcd/cluster.py.
+# By rule ID. The etcd rules are evaluated in etcd/cluster.py, and operation_unfinished in status/operations.py.
 PRECONDITIONS = {
     # A restarted Patroni waits indefinitely for an etcd that rejects writes.
     "etcd_alarm": Precondition("etcd has an active alarm", ACTIONS),
@@ -37,6 +37,8 @@ PRECONDITIONS = {
     # A paused Patroni neither stops nor starts PostgreSQL, and promotes no replica (docs/pause.rst).
     "automatic_failover": Precondition("Patroni is paused", (*_PLANNED, "renumber")),
     "scheduled_action": Precondition("Patroni has a scheduled action", (*_PLANNED, "renumber")),
+    # Finishing the operation may require the removal of a failed member.
+    "operation_unfinished": Precondition("Another operation must finish first", ("restart", "roll", "switchover")),
     # A switchover is the way to leave a broken primary, so it only excludes the affected candidates.
     "startup_requirement": Precondition("PostgreSQL cannot start on a member", ("restart", "roll")),
     "data_requirement": Precondition("The next primary could not serve the data", ("roll", "promote")),
@@ -143,7 +145,7 @@ def list_rules(action: str) -> list[str]:
 
 
 def list_problems(action: str, findings: Sequence[Finding], cluster: Cluster, members: Members) -> list[str]:
-    """Return a message for each violation that blocks an action. `findings` are those of etcd and check_patroni."""
+    """Return a message for each violation that blocks an action. `findings` are those of all rules except the requirements."""
     rules = list_rules(action)
     blocking = [*findings, *(one for one in check_members(members) if one.rule == "startup_requirement")]
     problems = [describe(one) for one in blocking if one.rule in rules]

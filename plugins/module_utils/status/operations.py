@@ -22,8 +22,11 @@ RECORDS = {
 }
 
 
-def evaluate(hosts: Iterable[Mapping[str, Any]]) -> Iterator[Finding]:
-    """Yield a finding for each unfinished operation. Each host has a `name`, and `records` with the text of its files in RECORDS."""
+def evaluate(hosts: Iterable[Mapping[str, Any]], *, only_blocking: bool = False) -> Iterator[Finding]:
+    """Yield a finding for each unfinished operation. Each host has a `name`, and `records` with the text of its files in RECORDS.
+
+    only_blocking omits a restore whose members are all running, and an OS upgrade, which needs a switchover to finish.
+    """
     found: dict[str, dict[str, str]] = {playbook: {} for playbook in RECORDS}
     for host in hosts:
         for playbook, text in host.get("records", {}).items():
@@ -31,9 +34,11 @@ def evaluate(hosts: Iterable[Mapping[str, Any]]) -> Iterator[Finding]:
     # The restore is a part of the recovery, and must not be finished separately.
     if found["disaster_recovery"]:
         del found["restore_postgresql"]
+    if only_blocking:
+        del found["upgrade_release"]
     for playbook, texts in found.items():
         try:
-            names, operation, command = _describe(playbook, texts)
+            names, operation, command = _describe(playbook, texts, only_blocking=only_blocking)
         except (ValueError, TypeError, KeyError):
             names, operation, command = (
                 list(texts),
@@ -63,13 +68,13 @@ def _to_finding(where: str, operation: str, command: str) -> Finding:
     )
 
 
-def _describe(playbook: str, texts: Mapping[str, str]) -> tuple[list[str], str, str]:
+def _describe(playbook: str, texts: Mapping[str, str], *, only_blocking: bool) -> tuple[list[str], str, str]:
     """Return the hosts on which the operation is unfinished, its description, and the command that finishes it."""
     names = list(texts)
     if playbook == "restore_postgresql" and texts:
         # Only all records together show whether a restore is finished, because a host may have been down when it ended.
         state = restore.unfinished([restore.Host(name, restore.State(**json.loads(texts[name]))) for name in names])
-        if state:
+        if state and not (only_blocking and state.phase == restore.SERVING):
             return names, f"Restore {state.id} to {restore.describe(state.request)}", restore.rerun_command(state)
         names = []
     elif playbook == "upgrade_postgresql":

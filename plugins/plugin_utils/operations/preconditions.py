@@ -9,6 +9,7 @@ from typing import Any
 from ...module_utils.findings import Finding
 from ...module_utils.patroni import preconditions
 from ...module_utils.patroni.cluster import parse_cluster
+from ...module_utils.status import operations
 
 # The `answers` of the _status module, by host.
 Answers = Mapping[str, Mapping[str, Any]]
@@ -18,9 +19,12 @@ QUERIES = {
     "etcd_quorum": "etcd",
     "automatic_failover": "patroni",
     "scheduled_action": "patroni",
+    "operation_unfinished": "host",
     "startup_requirement": "requirements",
     "data_requirement": "requirements",
 }
+# What remains unchecked if a query fails.
+SUBJECTS = {"requirements": "the installed files", "member": "for unlogged tables", "host": "for unfinished operations"}
 # These actions choose a new primary, which empties unlogged tables.
 SWITCHING = ("roll", "switchover")
 NOT_INSPECTED = (
@@ -50,6 +54,8 @@ def decide(action: str, answers: Answers, exempt: Collection[str] = ()) -> dict[
         for result in select_results(answers, query).values()
         for one in result["findings"]
     ]
+    hosts = [{**result, "name": host} for host, result in select_results(answers, "host").items()]
+    findings += operations.evaluate(hosts, only_blocking=True)
     cluster = parse_cluster(next(iter(select_results(answers, "patroni").values()), {"members": []}))
     members = {host: one for host, one in select_results(answers, "requirements").items() if host not in exempt}
     problems = preconditions.list_problems(action, findings, cluster, members)
@@ -58,7 +64,7 @@ def decide(action: str, answers: Answers, exempt: Collection[str] = ()) -> dict[
     warnings += [
         f"Cannot check {subject} on {host}: {error}"
         for host, own in answers.items()
-        for query, subject in (("requirements", "the installed files"), ("member", "for unlogged tables"))
+        for query, subject in SUBJECTS.items()
         for error in own.get(query, {}).get("errors", ())
     ]
     # A member in cluster_hosts_down may be streaming again, without the packages that were installed in the meantime.

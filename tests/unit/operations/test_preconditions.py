@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import json
 from typing import Any
 
 import pytest
@@ -80,6 +81,31 @@ def blocked(found: Any, **options: Any) -> set[str]:
 )
 def test_defect_blocks_only_the_actions_that_it_endangers(state: dict[str, Any], actions: set[str]) -> None:
     assert blocked(answers(**state)) == actions
+
+
+RESTORE = {"serial": 1, "id": "one", "host": "node1", "request": {"type": "latest", "target": ""}}
+
+
+@pytest.mark.parametrize(
+    ("playbook", "record", "is_blocking"),
+    [
+        ("restore_postgresql", {**RESTORE, "phase": "verified"}, True),
+        ("restore_postgresql", {**RESTORE, "phase": "serving"}, False),
+        ("disaster_recovery", {}, True),
+        ("upgrade_postgresql", {"reached": "open"}, True),
+        ("upgrade_postgresql", {"reached": "done", "rolling_back": True}, True),
+        ("upgrade_postgresql", {"reached": "prepared", "way": "logical"}, False),
+        ("upgrade_postgresql", {"reached": "done"}, False),
+        ("upgrade_release", {}, False),
+    ],
+)
+def test_unfinished_operation_blocks_neither_its_completion_nor_a_repair(
+    playbook: str, record: dict[str, Any], is_blocking: bool
+) -> None:
+    found = answers()
+    found["node1"]["host"] = {"errors": [], "result": {"records": {playbook: json.dumps(record)}}}
+    assert blocked(found) == ({"restart", "roll", "switchover"} if is_blocking else set())
+    assert (f"finish the operation with {playbook}.yml" in str(decide("roll", found)["problems"])) == is_blocking
 
 
 def test_message_names_the_host_the_library_and_the_remedy() -> None:
