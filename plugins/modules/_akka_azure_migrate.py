@@ -77,7 +77,9 @@ requirements:
   - zstd on the host
 """
 
-EXAMPLES = "# Private module."
+EXAMPLES = r"""
+# Private module.
+"""
 
 RETURN = r"""
 label:

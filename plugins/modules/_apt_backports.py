@@ -42,7 +42,9 @@ options:
     default: /etc/apt/sources.list.d/holdfast-backports.sources
 """
 
-EXAMPLES = "# Private module."
+EXAMPLES = r"""
+# Private module.
+"""
 
 RETURN = r"""
 path:

@@ -26,7 +26,9 @@ options:
     required: true
 """
 
-EXAMPLES = "# Private module."
+EXAMPLES = r"""
+# Private module.
+"""
 
 RETURN = r"""
 foreign:

@@ -25,7 +25,9 @@ options:
     type: dict
 """
 
-EXAMPLES = "# Private module."
+EXAMPLES = r"""
+# Private module.
+"""
 
 RETURN = r"""
 output:

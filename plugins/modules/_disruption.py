@@ -34,7 +34,9 @@ options:
     default: started
 """
 
-EXAMPLES = "# Private module."
+EXAMPLES = r"""
+# Private module.
+"""
 
 RETURN = r"""
 services:

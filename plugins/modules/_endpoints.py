@@ -41,7 +41,9 @@ options:
     required: true
 """
 
-EXAMPLES = "# Private module."
+EXAMPLES = r"""
+# Private module.
+"""
 
 RETURN = r"""
 changed_paths:

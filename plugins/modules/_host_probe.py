@@ -92,7 +92,9 @@ options:
     type: dict
 """
 
-EXAMPLES = "# Private module."
+EXAMPLES = r"""
+# Private module.
+"""
 
 RETURN = r"""
 unavailable:

@@ -27,7 +27,9 @@ options:
     default: []
 """
 
-EXAMPLES = "# Private module."
+EXAMPLES = r"""
+# Private module.
+"""
 
 RETURN = r"""
 cluster:

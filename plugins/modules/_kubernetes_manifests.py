@@ -22,7 +22,9 @@ options:
     required: true
 """
 
-EXAMPLES = "# Private module."
+EXAMPLES = r"""
+# Private module.
+"""
 
 RETURN = r"""
 folder:

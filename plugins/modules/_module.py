@@ -17,7 +17,9 @@ description:
 options: {}
 """
 
-EXAMPLES = "# Private module."
+EXAMPLES = r"""
+# Private module.
+"""
 
 RETURN = r"""
 msg:

@@ -28,7 +28,9 @@ options:
     required: true
 """
 
-EXAMPLES = "# Private module."
+EXAMPLES = r"""
+# Private module.
+"""
 
 RETURN = r"""
 changes:

@@ -49,7 +49,9 @@ extends_documentation_fragment:
   - holdfast.persistence.patroni
 """
 
-EXAMPLES = "# Private module."
+EXAMPLES = r"""
+# Private module.
+"""
 
 RETURN = r"""
 state:

@@ -56,7 +56,9 @@ options:
     default: 120
 """
 
-EXAMPLES = "# Private module."
+EXAMPLES = r"""
+# Private module.
+"""
 
 RETURN = r"""
 new:

@@ -204,7 +204,9 @@ options:
     default: 3600
 """
 
-EXAMPLES = "# Private module."
+EXAMPLES = r"""
+# Private module.
+"""
 
 RETURN = r"""
 recovery_point:

@@ -21,7 +21,9 @@ options:
   login_user: {description: Superuser to log in as., type: str, default: postgres}
 """
 
-EXAMPLES = "# Private module."
+EXAMPLES = r"""
+# Private module.
+"""
 
 RETURN = r"""
 changes:

@@ -41,7 +41,9 @@ requirements:
   - psycopg or psycopg2 on the host
 """
 
-EXAMPLES = "# Private module."
+EXAMPLES = r"""
+# Private module.
+"""
 
 RETURN = r"""
 kept:

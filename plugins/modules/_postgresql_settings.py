@@ -47,7 +47,9 @@ requirements:
   - psycopg (3) or psycopg2 on the host that runs the module
 """
 
-EXAMPLES = "# Private module."
+EXAMPLES = r"""
+# Private module.
+"""
 
 RETURN = r"""
 checked:

@@ -70,7 +70,9 @@ options:
     required: true
 """
 
-EXAMPLES = "# Private module."
+EXAMPLES = r"""
+# Private module.
+"""
 
 RETURN = r"""
 status:

@@ -72,7 +72,9 @@ extends_documentation_fragment:
   - holdfast.persistence.postgresql_upgrade
 """
 
-EXAMPLES = "# Private module."
+EXAMPLES = r"""
+# Private module.
+"""
 
 RETURN = r"""
 state:

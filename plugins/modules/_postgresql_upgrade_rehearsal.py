@@ -50,7 +50,9 @@ options:
     default: 86400
 """
 
-EXAMPLES = "# Private module."
+EXAMPLES = r"""
+# Private module.
+"""
 
 RETURN = r"""
 problem:

@@ -48,7 +48,9 @@ options:
     default: ""
 """
 
-EXAMPLES = "# Private module."
+EXAMPLES = r"""
+# Private module.
+"""
 
 RETURN = r"""
 msg:

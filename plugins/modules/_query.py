@@ -33,7 +33,9 @@ options:
     default: {}
 """
 
-EXAMPLES = "# Private module."
+EXAMPLES = r"""
+# Private module.
+"""
 
 RETURN = r"""
 answered_by:

@@ -18,7 +18,9 @@ options:
   path: {description: "Path to the kit. If empty, O(action=restore) only checks for missing passphrases.", type: path, default: ""}
 """
 
-EXAMPLES = "# Private module."
+EXAMPLES = r"""
+# Private module.
+"""
 
 RETURN = r"""
 msg: {description: The error message., type: str, returned: failure}

@@ -49,7 +49,9 @@ options:
     default: critical
 """
 
-EXAMPLES = "# Private module."
+EXAMPLES = r"""
+# Private module.
+"""
 
 RETURN = r"""
 msg:

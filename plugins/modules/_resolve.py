@@ -24,7 +24,9 @@ options:
     default: {}
 """
 
-EXAMPLES = "# Private module."
+EXAMPLES = r"""
+# Private module.
+"""
 
 RETURN = r"""
 plans:

@@ -40,7 +40,9 @@ options:
     default: 60
 """
 
-EXAMPLES = "# Private module."
+EXAMPLES = r"""
+# Private module.
+"""
 
 RETURN = r"""
 taken:

@@ -56,7 +56,9 @@ options:
     default: []
 """
 
-EXAMPLES = "# Private module."
+EXAMPLES = r"""
+# Private module.
+"""
 
 RETURN = r"""
 written:

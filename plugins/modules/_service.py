@@ -71,7 +71,9 @@ options:
     default: []
 """
 
-EXAMPLES = "# Private module."
+EXAMPLES = r"""
+# Private module.
+"""
 
 RETURN = r"""
 changed_paths:

@@ -61,7 +61,9 @@ options:
     default: []
 """
 
-EXAMPLES = "# Private module."
+EXAMPLES = r"""
+# Private module.
+"""
 
 RETURN = r"""
 replaced:

@@ -54,7 +54,9 @@ requirements:
   - The requirements of the info modules for the host's services, such as M(holdfast.persistence.valkey_cluster_info)
 """
 
-EXAMPLES = "# Private module."
+EXAMPLES = r"""
+# Private module.
+"""
 
 RETURN = r"""
 answers:

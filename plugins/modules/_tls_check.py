@@ -95,7 +95,9 @@ requirements:
   - cryptography >= 42 (on the controller, for O(folder))
 """
 
-EXAMPLES = "# Private module."
+EXAMPLES = r"""
+# Private module.
+"""
 
 RETURN = r"""
 problems:

@@ -111,7 +111,9 @@ requirements:
   - cryptography >= 42 (on the controller)
 """
 
-EXAMPLES = "# Private module."
+EXAMPLES = r"""
+# Private module.
+"""
 
 RETURN = r"""
 issued:

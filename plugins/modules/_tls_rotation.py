@@ -44,7 +44,9 @@ requirements:
   - cryptography >= 42 (on the controller)
 """
 
-EXAMPLES = "# Private module."
+EXAMPLES = r"""
+# Private module.
+"""
 
 RETURN = r"""
 step:

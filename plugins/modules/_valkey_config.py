@@ -121,7 +121,9 @@ options:
     default: valkey
 """
 
-EXAMPLES = "# Private module."
+EXAMPLES = r"""
+# Private module.
+"""
 
 RETURN = r"""
 instances:

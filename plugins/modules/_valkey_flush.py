@@ -25,7 +25,9 @@ extends_documentation_fragment:
   - holdfast.persistence.valkey.sentinel
 """
 
-EXAMPLES = "# Private module."
+EXAMPLES = r"""
+# Private module.
+"""
 
 RETURN = r"""
 deleted:

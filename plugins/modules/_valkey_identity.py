@@ -79,7 +79,9 @@ extends_documentation_fragment:
   - holdfast.persistence.valkey
 """
 
-EXAMPLES = "# Private module."
+EXAMPLES = r"""
+# Private module.
+"""
 
 RETURN = r"""
 made:

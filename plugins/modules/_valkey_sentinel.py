@@ -41,7 +41,9 @@ extends_documentation_fragment:
   - holdfast.persistence.valkey.sentinel
 """
 
-EXAMPLES = "# Private module."
+EXAMPLES = r"""
+# Private module.
+"""
 
 RETURN = r"""
 primary:
