@@ -71,7 +71,7 @@ lint: bootstrap ## Check the code, the prose, the documentation site and the cha
 	ruff format --check
 	shellcheck --severity=warning --external-sources --source-path=SCRIPTDIR $(SHELL_FILES)
 	mypy
-	MYPYPATH=tests:tests/module mypy --cache-dir=.mypy_cache/tests molecule/default tests/e2e tests/faults tests/harness
+	MYPYPATH=tests mypy --cache-dir=.mypy_cache/tests molecule/default tests/e2e tests/support
 	antsibull-docs lint-collection-docs --plugin-docs --validate-collection-refs=self .
 	antsibull-changelog lint
 	python tools/prose.py
@@ -103,12 +103,12 @@ e2e-full: bootstrap ## Run all other tests, resuming from tests/RESULTS.md; take
 	$(PYTEST) --verbose --tier=e2e-full -m '$(SELECT)' --results=tests/RESULTS.md --since='$(SINCE)' tests/e2e tests/module
 
 faults: bootstrap ## Inject faults into the running lab and verify every acknowledged write (ARGS=--help)
-	@PYTHONPATH=tests python -m faults.campaign $(ARGS)
+	@PYTHONPATH=tests python -m support.faults.campaign $(ARGS)
 
 bench: bootstrap ## Run one benchmark (BENCH=NAME, ARGS=--help)
 	$(if $(filter $(BENCH),$(BENCHMARKS)),,$(error BENCH is '$(BENCH)'. Set it to one of: $(BENCHMARKS)))
-	@PYTHONPATH=.link:tests:tests/module python tests/bench/$(BENCH).py $(ARGS)
+	@PYTHONPATH=.link:tests python tests/bench/$(BENCH).py $(ARGS)
 
 clean: bootstrap ## Remove the test lab, its snapshots, and the artifacts of failed tests
-	@PYTHONPATH=tests python -m harness.snapshots
+	@PYTHONPATH=tests python -m support.snapshots
 	rm -rf .cache/artifacts

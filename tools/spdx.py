@@ -30,7 +30,7 @@ STYLES = {
 }
 # Files covered only by REUSE.toml. The policy-rc.d template is listed because it is also executed without rendering.
 COVERED = re.compile(
-    r"LICENSE|LICENSES/.*|tests/data/.*|tests/faults/results/.*|changelogs/(changelog\.yaml|fragments/.*)|.*\.(md|json|jsonl|php|png)"
+    r"LICENSE|LICENSES/.*|tests/data/.*|tests/support/faults/results/.*|changelogs/(changelog\.yaml|fragments/.*)|.*\.(md|json|jsonl|php|png)"
     r"|roles/host/templates/policy-rc\.d\.j2|tools/glossary\.txt"
 )
 

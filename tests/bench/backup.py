@@ -15,20 +15,16 @@ import json
 import shutil
 import statistics
 import subprocess
-import sys
 import tempfile
 import threading
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
-sys.path[:0] = [str(ROOT / "tests" / "module"), str(ROOT / ".link")]
-
-from ports import free_ports
-from run_module import run_module
-from valkey_load import cluster_client, fill, missing, slot_of
-from valkey_servers import ValkeyServers
+from support.servers.ports import free_ports
+from support.servers.run_module import run_module
+from support.servers.valkey_load import cluster_client, fill, missing, slot_of
+from support.servers.valkey_servers import ValkeyServers
 
 LIMIT = 600.0
 SETTINGS = {"maxmemory": "0", "cluster-allow-replica-migration": "no"}

@@ -26,15 +26,13 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-for folder in (".link", "tests/module", "tests/bench"):
-    sys.path.insert(0, str(ROOT / folder))
 
-from event_stores import DATA, EVENTS, Server, without_rows
-from harness import packages
 from machine import here
-from ports import free_ports
-from postgresql.conftest import USER, Database, Programs
-from postgresql_releases import lay_out
+from support import packages
+from support.servers.event_stores import DATA, EVENTS, Server, without_rows
+from support.servers.ports import free_ports
+from support.servers.postgresql import USER, Database, Programs
+from support.servers.postgresql_releases import lay_out
 
 OURS = """
 import resource, sys

@@ -3,15 +3,15 @@
 
     make bench BENCH=failover ARGS='[--runs 5]'
 
-Results accumulate in .cache/faults/bench, from which `python -m faults.page` writes docs/benchmarks/faults.md.
+Results accumulate in .cache/faults/bench, from which `python -m support.faults.page` writes docs/benchmarks/faults.md.
 """
 
 from __future__ import annotations
 
 import sys
 
-from faults import campaign
-from harness import ROOT
+from support import ROOT
+from support.faults import campaign
 
 FAULTS = (
     *("postmaster killed", "primary's host killed", "primary half cut", "primary cut off", "balancer killed"),

@@ -16,9 +16,9 @@ import subprocess
 import time
 from collections import defaultdict
 
-from harness.lab import Lab
-from harness.ledger import Ledger
 from labs import BASE, both_trees, machine, spread
+from support.lab import Lab
+from support.ledger import Ledger
 
 HOSTS = ("node1", "node2", "node3")
 SECONDS = 10

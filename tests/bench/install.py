@@ -17,11 +17,11 @@ import time
 from datetime import datetime
 from unittest import mock
 
-from harness.lab import Lab
-from harness.ledger import Ledger
-from harness.pgbench import Pgbench
-from harness.playbook import JSON_OUTPUT, Run
 from labs import BASE, Cost, Tree, both_trees, machine, measure, spread
+from support.lab import Lab
+from support.ledger import Ledger
+from support.pgbench import Pgbench
+from support.playbook import JSON_OUTPUT, Run
 
 HOST = "node1"
 

@@ -19,7 +19,6 @@ from functools import partial
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-sys.path[:0] = [str(ROOT / "tests")]
 
 from ansible.plugins.loader import init_plugin_loader
 

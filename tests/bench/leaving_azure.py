@@ -13,23 +13,18 @@ import argparse
 import importlib
 import shutil
 import statistics
-import sys
 import tempfile
 import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-ROOT = Path(__file__).resolve().parents[2]
-for folder in (".link", "tests", "tests/module", "tests/bench"):
-    sys.path.insert(0, str(ROOT / folder))
-
 from ansible_collections.holdfast.persistence.plugins.module_utils.events import azure_read
 from ansible_collections.holdfast.persistence.plugins.module_utils.events.azure_account import Account, Way
 from ansible_collections.holdfast.persistence.plugins.module_utils.events.azure_read import Known, Order
-from azure_journal import entities
-from harness import azurite
 from machine import here
+from support.servers import azurite
+from support.servers.azure_journal import entities
 
 EACH = 100
 

@@ -12,11 +12,11 @@ from __future__ import annotations
 import argparse
 import time
 
-from harness import upgrades
-from harness.lab import Lab, eventually
-from harness.ledger import Ledger
-from harness.snapshots import LabManager
-from harness.upgrades import GIB, digest, server_version
+from support import upgrades
+from support.lab import Lab, eventually
+from support.ledger import Ledger
+from support.snapshots import LabManager
+from support.upgrades import GIB, digest, server_version
 
 
 def measure(lab: Lab) -> None:

@@ -23,9 +23,6 @@ import sys
 import tempfile
 from dataclasses import dataclass
 
-TESTS = pathlib.Path(__file__).parents[1]
-sys.path[:0] = [str(TESTS), str(TESTS / "module"), str(TESTS.parent / ".link")]
-
 from drivers.tier import Bouncer, Tier
 from machine import here
 

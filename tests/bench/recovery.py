@@ -20,9 +20,9 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 
 import psycopg
-from harness import backups
-from harness.lab import Lab
 from labs import BASE, Tree, both_trees, machine, measure, spread
+from support import backups
+from support.lab import Lab
 
 ROWS_PER_MIB = 896
 # A quarter of each row is random text, so that backups compress about as well as those of typical data.

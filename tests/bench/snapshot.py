@@ -14,8 +14,8 @@ import statistics
 import sys
 import time
 
-from harness.snapshots import INSTALLED, LabManager
 from labs import BASE, both_trees, machine, measure, spread
+from support.snapshots import INSTALLED, LabManager
 
 
 def restore(manager: LabManager) -> float:

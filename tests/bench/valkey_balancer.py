@@ -7,11 +7,11 @@ import argparse
 import csv
 import statistics
 
-from harness import TLS
-from harness.lab import Lab
-from harness.sentinel import PLAIN, REPLICATED, SERVER, primary
-from harness.snapshots import LabManager
 from labs import machine, spread
+from support import TLS
+from support.lab import Lab
+from support.sentinel import PLAIN, REPLICATED, SERVER, primary
+from support.snapshots import LabManager
 
 # The number of requests by pipeline depth.
 REQUESTS = {1: 40_000, 16: 300_000}

@@ -14,14 +14,9 @@ from __future__ import annotations
 import argparse
 import statistics
 import subprocess
-import sys
 import threading
 import time
 from collections.abc import Callable
-from pathlib import Path
-
-ROOT = Path(__file__).resolve().parents[2]
-sys.path[:0] = [str(ROOT / "tests" / "module"), str(ROOT / ".link")]
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import (
     Endpoint,
@@ -30,8 +25,8 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connec
 )
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import parse_info, parse_nodes
 from machine import described
-from run_module import run_module
-from valkey_servers import ValkeyServers, binaries
+from support.servers.run_module import run_module
+from support.servers.valkey_servers import ValkeyServers, binaries
 
 HOSTS = 6
 POLL = 0.05

@@ -21,20 +21,16 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from itertools import pairwise
-from pathlib import Path
 from typing import Any
-
-ROOT = Path(__file__).resolve().parents[2]
-sys.path[:0] = [str(ROOT / folder) for folder in ("tests", "tests/module", ".link")]
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import ranges
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import Node, parse_nodes
 from drivers.catalogue import PROGRAMS, PYTHON, install_libraries
-from harness import packages
 from machine import described
-from run_module import run_module
-from valkey_load import cluster_client, slot_of
-from valkey_servers import ValkeyServers, binaries
+from support import packages
+from support.servers.run_module import run_module
+from support.servers.valkey_load import cluster_client, slot_of
+from support.servers.valkey_servers import ValkeyServers, binaries
 
 INSIDE = "HOLDFAST_OWN_NETWORK"
 # Servers send from addresses of their own, by which the firewall tells them from clients.

@@ -17,15 +17,11 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable, Mapping, Sequence
-from pathlib import Path
-
-ROOT = Path(__file__).resolve().parents[2]
-sys.path[:0] = [str(ROOT / "tests" / "module"), str(ROOT / ".link")]
 
 from machine import described
-from run_module import run_module
-from valkey_load import Load, fill, missing
-from valkey_servers import ValkeyServers, binaries
+from support.servers.run_module import run_module
+from support.servers.valkey_load import Load, fill, missing
+from support.servers.valkey_servers import ValkeyServers, binaries
 
 LIMIT = 600.0
 # Returns the keys per second that it tells itself, if it does.

@@ -11,8 +11,8 @@ from __future__ import annotations
 
 import argparse
 import json
+import shlex
 import shutil
-import sys
 import tempfile
 from pathlib import Path
 from typing import Any
@@ -43,7 +43,7 @@ def trials(tree: Tree, folder: Path, runs: int) -> list[dict[str, Any]]:
     if folder.exists():
         shutil.rmtree(folder)
     options = ("--only", *FAULTS, f"--runs={runs}", f"--output={folder}")
-    tree.call(sys.executable, "-m", "faults.campaign", *options, PYTHONPATH="tests")
+    tree.make("faults", f"ARGS={shlex.join(options)}")
     found: list[dict[str, Any]] = json.loads((folder / "report.json").read_text(encoding="utf-8"))["trials"]
     return found
 

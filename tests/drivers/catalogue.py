@@ -9,7 +9,7 @@ import subprocess
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 
-from harness import packages
+from support import packages
 
 PROGRAMS = pathlib.Path(__file__).with_name("programs")
 ROOT = pathlib.Path(__file__).parents[2]

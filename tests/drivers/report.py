@@ -20,7 +20,7 @@ from typing import Any
 from drivers.catalogue import SESSION, TRANSACTION, Driver, drivers, install, key_for
 from drivers.run import Run, run
 from drivers.tier import DATABASE, Bouncer, Tier
-from harness import dotnet
+from support import dotnet
 
 ROOT = pathlib.Path(__file__).parents[2]
 RESULTS = pathlib.Path(__file__).with_name("results.json")

@@ -21,10 +21,10 @@ from typing import Any
 import psycopg
 from ansible_collections.holdfast.persistence.plugins.module_utils.haproxy.runtime import ask
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.remote import Pools
-from plans import probe, render_into
-from ports import free_ports
-from postgresql.conftest import USER, Authority, Cluster, Database, Programs, find_programs, make_authority
-from postgresql_releases import lay_out, unpack
+from support.plans import probe, render_into
+from support.servers.ports import free_ports
+from support.servers.postgresql import USER, Authority, Cluster, Database, Programs, find_programs, make_authority
+from support.servers.postgresql_releases import lay_out, unpack
 
 ROOT = pathlib.Path(__file__).parents[2]
 # Application users. Each password equals the user name.

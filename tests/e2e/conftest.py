@@ -9,9 +9,10 @@ from pathlib import Path
 from unittest import mock
 
 import pytest
-from harness.lab import Lab, eventually
-from harness.plugin import HAS_FAILED, LAB_NAME
-from harness.snapshots import INSTALLED, LabManager
+from support.lab import Lab, eventually
+from support.plugin import HAS_FAILED, LAB_NAME
+from support.servers.event_stores import Server, run_server
+from support.snapshots import INSTALLED, LabManager
 
 # The file whose `shared` tests have changed the running hosts, if any.
 SHARED_BY = pytest.StashKey[Path | None]()
@@ -81,3 +82,10 @@ def replica_routes(lab: Lab) -> None:
         }
 
     assert eventually(routes, expected.__eq__, 30) == expected
+
+
+@pytest.fixture(scope="session")
+def server() -> Iterator[Server]:
+    """A PostgreSQL server on loopback, for the tests of event stores that need no lab."""
+    with run_server() as running:
+        yield running

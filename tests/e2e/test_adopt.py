@@ -6,10 +6,10 @@ from __future__ import annotations
 import time
 
 import pytest
-from harness import sites
-from harness.lab import Lab
-from harness.readiness import wait_for_result
-from harness.snapshots import Snapshot, create_hosts, wait_until_booted
+from support import sites
+from support.lab import Lab
+from support.readiness import wait_for_result
+from support.snapshots import Snapshot, create_hosts, wait_until_booted
 
 OLD = "old1"
 # The identity map gives root the superuser access that it has on the cluster's hosts, which lab.sql relies on.

@@ -6,10 +6,10 @@ from __future__ import annotations
 import os
 
 import pytest
-from faults import alerts, signs
-from faults.trials import BY_NAME
-from harness.lab import Lab
-from harness.snapshots import MONITORED
+from support.faults import alerts, signs
+from support.faults.trials import BY_NAME
+from support.lab import Lab
+from support.snapshots import MONITORED
 
 NAMES = tuple(signs.SIGNS) if os.environ.get("HOLDFAST_ALL_ALERT_FAULTS") else signs.REPRESENTATIVE
 

@@ -20,12 +20,12 @@ from pathlib import Path
 
 import pytest
 import yaml
-from ansible_releases import RELEASES, Release
-from harness import backups, playbook
-from harness.lab import Lab
-from harness.snapshots import BARE
-from harness.workload import refused
-from interpreters import find_python
+from support import backups, playbook
+from support.ansible_releases import RELEASES, Release
+from support.interpreters import find_python
+from support.lab import Lab
+from support.snapshots import BARE
+from support.workload import refused
 
 ROOT = Path(__file__).resolve().parents[2]
 CACHE = ROOT / ".cache/ansible-core"

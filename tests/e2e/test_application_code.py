@@ -3,11 +3,11 @@
 
 from __future__ import annotations
 
-from event_stores import DATA, without_rows
-from harness import backups
-from harness.backups import job
-from harness.callers import RECORDER, SHADOWS, TABLE, callers
-from harness.lab import Lab
+from support import backups
+from support.backups import job
+from support.callers import RECORDER, SHADOWS, TABLE, callers
+from support.lab import Lab
+from support.servers.event_stores import DATA, without_rows
 
 STORE = (DATA / "marten-9.58.0/guid.sql").read_text()
 

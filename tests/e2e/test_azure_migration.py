@@ -11,17 +11,14 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-import object_stores
 import pytest
-from azure_journal import SETS
-from event_stores import DATA, JOURNALS, Server, without_rows
-from events.conftest import server
-from harness import azurite, dotnet
-from harness.lab import Lab
-from harness.playbook import seeded_random
-from run_module import fail_module, run_module, start
-
-__all__ = ["server"]
+from support import dotnet
+from support.lab import Lab
+from support.playbook import seeded_random
+from support.servers import azurite, object_stores
+from support.servers.azure_journal import SETS
+from support.servers.event_stores import DATA, JOURNALS, Server, without_rows
+from support.servers.run_module import fail_module, run_module, start
 
 Options = dict[str, Any]
 

@@ -7,9 +7,9 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from harness import INVENTORIES, workload
-from harness.lab import Lab
-from harness.snapshots import create_hosts
+from support import INVENTORIES, workload
+from support.lab import Lab
+from support.snapshots import create_hosts
 
 WRONG = "does not open the backups"
 

@@ -9,9 +9,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 import psycopg
 import pytest
-from harness.lab import Lab, eventually
-from harness.ledger import Ledger
-from harness.playbook import Run
+from support.lab import Lab, eventually
+from support.ledger import Ledger
+from support.playbook import Run
 
 # Requires more than the 16384 file descriptors that the default of 1000 clients gets.
 CLIENTS = 9000

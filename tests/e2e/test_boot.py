@@ -7,9 +7,9 @@ import subprocess
 import time
 
 import pytest
-from harness.lab import Lab
-from harness.snapshots import BARE, wait_until_booted, wait_until_healthy
-from harness.workload import check, refused
+from support.lab import Lab
+from support.snapshots import BARE, wait_until_booted, wait_until_healthy
+from support.workload import check, refused
 
 # Unlike a mount in /etc/fstab, this one is gone after a reboot.
 MOVE_TO_DISK = "mv {0} /srv/disk && mkdir {0} && mount --bind /srv/disk {0}"

@@ -7,9 +7,9 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from harness import workload
-from harness.lab import Lab, eventually
-from harness.ssh import over_ssh
+from support import workload
+from support.lab import Lab, eventually
+from support.ssh import over_ssh
 
 LOCK = "/run/holdfast/run.lock"
 

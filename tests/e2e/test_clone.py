@@ -8,13 +8,13 @@ import subprocess
 from pathlib import Path
 from typing import Any
 
-import object_stores
 import psycopg
 import pytest
-from harness import backups, workload
-from harness.lab import Lab
-from harness.sites import MOUNT, staging_host
-from harness.snapshots import create_hosts
+from support import backups, workload
+from support.lab import Lab
+from support.servers import object_stores
+from support.sites import MOUNT, staging_host
+from support.snapshots import create_hosts
 
 DIGEST = f"tar --create --numeric-owner --sort=name --directory={MOUNT} . | sha256sum"
 IDENTIFIER = "SELECT system_identifier FROM pg_control_system()"
@@ -61,7 +61,7 @@ def single_host(lab: Lab) -> tuple[Lab, dict[str, Any]]:
     return clone, {**options, "clone_sql": MASK}
 
 
-@pytest.mark.ci
+@pytest.mark.e2e
 def test_clone_leaves_the_source_unchanged(lab: Lab) -> None:
     target, identifier = add_customers(lab), lab.sql(IDENTIFIER)
     clone, options = single_host(lab)

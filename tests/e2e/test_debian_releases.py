@@ -6,8 +6,8 @@ from __future__ import annotations
 import subprocess
 
 import pytest
-from harness import ROOT
-from harness.snapshots import LabManager
+from support import ROOT
+from support.snapshots import LabManager
 
 
 @pytest.mark.parametrize("suite", ["bookworm", "forky"])

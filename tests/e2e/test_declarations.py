@@ -10,10 +10,10 @@ from typing import Any
 
 import psycopg
 import pytest
-from harness import INVENTORIES
-from harness.lab import Lab, eventually
-from harness.playbook import Run
-from harness.workload import findings, refused
+from support import INVENTORIES
+from support.lab import Lab, eventually
+from support.playbook import Run
+from support.workload import findings, refused
 
 OWNER = {"name": "orderuser"}
 PASSWORD = "a-long-password-of-a-guest"

@@ -11,15 +11,14 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Any
 
-import object_stores
 import psycopg
 import pytest
-import valkey_load
-from harness import backups, workload
-from harness.lab import Lab, eventually
-from harness.ledger import Ledger
-from harness.playbook import Run, seeded_random
-from harness.snapshots import create_hosts
+from support import backups, workload
+from support.lab import Lab, eventually
+from support.ledger import Ledger
+from support.playbook import Run, seeded_random
+from support.servers import object_stores, valkey_load
+from support.snapshots import create_hosts
 
 PLAYBOOK = "disaster_recovery"
 KEYS = 2000
@@ -92,7 +91,7 @@ def recover(lab: Lab, options: dict[str, Any]) -> Run:
     return done
 
 
-@pytest.mark.ci
+@pytest.mark.e2e
 def test_total_loss(lab: Lab, store: object_stores.LockedStore, options: dict[str, Any], tmp_path: Path) -> None:
     lab = backups.add_store(lab, store, tmp_path / "store.json")
     lab.play("recovery_kit", recovery_kit=options["recovery_kit"])

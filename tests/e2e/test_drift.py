@@ -11,9 +11,9 @@ from functools import partial
 from typing import Any
 
 import pytest
-from harness import TLS
-from harness.lab import Lab, eventually
-from harness.workload import invocations
+from support import TLS
+from support.lab import Lab, eventually
+from support.workload import invocations
 
 # Shell commands for root. `expand` replaces the placeholders in braces.
 SQL = "psql -XAtq -v ON_ERROR_STOP=1 -U postgres -d orderdb -c"
@@ -112,7 +112,7 @@ def expand(lab: Lab, command: str, host: str) -> str:
     return command
 
 
-@pytest.mark.ci
+@pytest.mark.e2e
 def test_one_run_repairs_all_drift_and_the_next_needs_few_modules(lab: Lab) -> None:
     hosts = {name: lab.all_hosts[lab.leader() if one.host == "leader" else one.host] for name, one in DRIFTS.items()}
     probes = {name: expand(lab, drift.probe, drift.host) for name, drift in DRIFTS.items()}

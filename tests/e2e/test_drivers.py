@@ -3,8 +3,8 @@
 
 These tests write no files in the checkout. To regenerate the page and tests/drivers/results.json, set HOLDFAST_WITNESS and run:
 
-    PYTHONPATH=.link:tests:tests/module python -m drivers.report
-    PYTHONPATH=.link:tests:tests/module python -m drivers.switched
+    PYTHONPATH=.link:tests python -m drivers.report
+    PYTHONPATH=.link:tests python -m drivers.switched
 """
 
 from __future__ import annotations

@@ -12,9 +12,9 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.backup.manife
 from ansible_collections.holdfast.persistence.plugins.module_utils.files.content import replace_file
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.reveal import read_or_create
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.store import write_together
-from harness.disks import Disk
+from support.disks import Disk
 
-pytestmark = pytest.mark.ci
+pytestmark = pytest.mark.e2e
 
 
 @pytest.fixture

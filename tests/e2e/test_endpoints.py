@@ -27,11 +27,11 @@ from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications.
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.certificates import key_der, parse_key
 from drivers.catalogue import install_libraries
 from drivers.tier import DATABASE, OWNER, Tier
-from harness import INVENTORIES, ROOT, clients, dotnet, packages
-from harness.lab import Lab
-from harness.snapshots import INSTALLED, Snapshot
-from run_module import run_module
-from valkey_servers import PASSWORD, ValkeyServers
+from support import INVENTORIES, ROOT, clients, dotnet, packages
+from support.lab import Lab
+from support.servers.run_module import run_module
+from support.servers.valkey_servers import PASSWORD, ValkeyServers
+from support.snapshots import INSTALLED, Snapshot
 
 WITH_APPLICATIONS = f"--inventory={INVENTORIES / 'applications'}"
 LANGUAGES = ("dotnet", "java", "node", "python")

@@ -15,11 +15,11 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from faults import breakage
-from faults.lab import Lab as FaultTargets
-from harness import newer_packages
-from harness.dotnet import Application, Writers, connection, is_active, leadership
-from harness.lab import Lab, eventually
+from support import newer_packages
+from support.dotnet import Application, Writers, connection, is_active, leadership
+from support.faults import breakage
+from support.faults.targets import FaultTargets
+from support.lab import Lab, eventually
 
 pytestmark = pytest.mark.dotnet
 

@@ -12,17 +12,14 @@ from typing import Any
 
 import pytest
 import valkey
-from event_stores import DATA, EVENTS, JOURNALS, STORES, Server, without_rows
-from events.conftest import server
-from faults import breakage, campaign, verdicts
-from faults.clients import Clients
-from faults.history import History
-from harness import dotnet, packages
-from harness.lab import Lab, eventually
-from harness.readiness import VALKEY_PORTS, valkey_cli
-from run_module import run_module
-
-__all__ = ["server"]
+from support import dotnet, packages
+from support.faults import breakage, campaign, verdicts
+from support.faults.clients import Clients
+from support.faults.history import History
+from support.lab import Lab, eventually
+from support.readiness import VALKEY_PORTS, valkey_cli
+from support.servers.event_stores import DATA, EVENTS, JOURNALS, STORES, Server, without_rows
+from support.servers.run_module import run_module
 
 STORE = DATA / "marten-9.58.0/guid.sql"
 DIGEST = "SELECT count(*), md5(string_agg(md5(e::text), '' ORDER BY seq_id)) FROM events.mt_events e"

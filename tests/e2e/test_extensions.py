@@ -8,10 +8,10 @@ from collections.abc import Collection
 from pathlib import Path
 
 import pytest
-from harness import backups, workload
-from harness.extensions import CASES, record, verify
-from harness.lab import Lab, eventually
-from harness.sites import staging_host
+from support import backups, workload
+from support.extensions import CASES, record, verify
+from support.lab import Lab, eventually
+from support.sites import staging_host
 
 
 def declare(lab: Lab, names: Collection[str], inventory: Path) -> Lab:
@@ -36,7 +36,7 @@ def assert_job_runs(lab: Lab) -> None:
     assert eventually(lambda: lab.sql("TABLE ticks", "orderdb"), bool)
 
 
-@pytest.mark.ci
+@pytest.mark.e2e
 def test_pgvector_survives_a_failover_and_a_drill(lab: Lab, tmp_path: Path) -> None:
     declare(lab, ["vector"], tmp_path / "lab.json").play("site", "--tags=host,patroni")
     lab.sql(CASES["vector"].fill, "orderdb")

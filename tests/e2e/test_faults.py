@@ -7,11 +7,11 @@ import os
 from pathlib import Path
 
 import pytest
-from faults import campaign
-from faults.catalogue import FAULTS
-from faults.trials import BY_NAME
-from harness import artifacts
-from harness.lab import Lab
+from support import artifacts
+from support.faults import campaign
+from support.faults.catalogue import FAULTS
+from support.faults.trials import BY_NAME
+from support.lab import Lab
 
 # About five minutes, with at least one fault for every component. test_power_cuts.py has the power loss.
 CI_FAULTS = (
@@ -32,7 +32,7 @@ def output(request: pytest.FixtureRequest) -> Path:
     return artifacts.empty_directory(f"{request.node.nodeid} report")
 
 
-@pytest.mark.ci
+@pytest.mark.e2e
 def test_one_fault_of_each_kind(lab: Lab, output: Path) -> None:
     assert campaign.fixed(lab.fault_targets(), [BY_NAME[name] for name in CI_FAULTS], output) == 0
 

@@ -8,14 +8,13 @@ import statistics
 import time
 
 import pytest
-from faults import breakage
-from faults.breakage import Wound
-from faults.lab import Lab as FaultTargets
-from faults.lab import Machine, await_true
-from harness.lab import Lab, eventually
-from harness.ledger import Ledger
-from harness.power import CALLER, PowerSwitch
-from harness.workload import refused
+from support.faults import breakage
+from support.faults.breakage import Wound
+from support.faults.targets import FaultTargets, Machine, await_true
+from support.lab import Lab, eventually
+from support.ledger import Ledger
+from support.power import CALLER, PowerSwitch
+from support.workload import refused
 
 RUNS = int(os.environ.get("HOLDFAST_FENCINGS", "5"))
 TTL_SECONDS = 20.0

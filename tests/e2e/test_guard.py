@@ -7,11 +7,11 @@ import json
 import time
 
 import pytest
-from faults import breakage, catalogue
-from faults.lab import Machine, await_true
-from harness.lab import Lab, eventually
-from harness.ledger import Ledger
-from harness.workload import unchanged
+from support.faults import breakage, catalogue
+from support.faults.targets import Machine, await_true
+from support.lab import Lab, eventually
+from support.ledger import Ledger
+from support.workload import unchanged
 
 # The time that docs/guard.md allows for Patroni's failover and the balancers, after the guard has stopped the server.
 FAILOVER_SECONDS = 8.0

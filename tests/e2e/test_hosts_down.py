@@ -12,13 +12,13 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-import valkey_load
-from event_stores import DATA, without_rows
-from harness import ROOT, TLS, azurite
-from harness.lab import Lab, eventually
-from harness.playbook import Run
-from harness.snapshots import wait_until_booted
-from harness.ssh import over_ssh
+from support import ROOT, TLS
+from support.lab import Lab, eventually
+from support.playbook import Run
+from support.servers import azurite, valkey_load
+from support.servers.event_stores import DATA, without_rows
+from support.snapshots import wait_until_booted
+from support.ssh import over_ssh
 
 ROWS = re.findall(r"^\| `(\w+)\.yml` \| (\w+) \| (\w+) \|", (ROOT / "docs/hosts_down.md").read_text(), re.MULTILINE)
 APPLICATIONS = [{"name": "shop", "databases": ["shopdb"]}]

@@ -4,11 +4,11 @@
 from __future__ import annotations
 
 import pytest
-from harness import workload
-from harness.lab import Lab
-from harness.snapshots import BARE
+from support import workload
+from support.lab import Lab
+from support.snapshots import BARE
 
-pytestmark = [pytest.mark.ci, pytest.mark.nondestructive]
+pytestmark = [pytest.mark.e2e, pytest.mark.nondestructive]
 
 
 @pytest.mark.snapshot(BARE)

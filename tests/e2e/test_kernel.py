@@ -11,10 +11,10 @@ from typing import Any
 
 import psycopg
 import pytest
-from harness.lab import Lab, eventually
-from harness.ledger import Ledger
-from harness.machine import DATA, Machine, own_kernel
-from harness.workload import refused
+from support.lab import Lab, eventually
+from support.ledger import Ledger
+from support.machine import DATA, Machine, own_kernel
+from support.workload import refused
 
 GREEDY = "SET work_mem = '100GB'; SELECT count(*) FROM (SELECT repeat('x', 1000000) || g FROM generate_series(1, 8000) g ORDER BY 1) s"
 HOLD_400_MB = "SET work_mem = '1GB'; DECLARE c CURSOR WITH HOLD FOR SELECT repeat('x', 1000000) || g FROM generate_series(1, 400) g"

@@ -7,7 +7,7 @@ import http.client
 import time
 from contextlib import closing
 
-from harness.lab import Lab, eventually
+from support.lab import Lab, eventually
 
 
 def health(lab: Lab) -> dict[str, int]:

@@ -11,9 +11,9 @@ from collections.abc import Iterator
 from typing import Any
 
 import pytest
-from harness import backups, workload
-from harness.lab import Lab, eventually
-from harness.ledger import READ_WRITE_PORT, Ledger
+from support import backups, workload
+from support.lab import Lab, eventually
+from support.ledger import READ_WRITE_PORT, Ledger
 
 pytestmark = pytest.mark.shared
 SLOT = {"name": "ledger", "database": "orderdb", "plugin": "test_decoding"}

@@ -15,11 +15,11 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from harness import INVENTORIES, TLS
-from harness.lab import Lab, eventually
-from harness.pgbench import Pgbench
-from harness.snapshots import create_hosts
-from harness.workload import refused, unchanged
+from support import INVENTORIES, TLS
+from support.lab import Lab, eventually
+from support.pgbench import Pgbench
+from support.snapshots import create_hosts
+from support.workload import refused, unchanged
 
 NODES = ["node1", "node2", "node3"]
 LIST = "patronictl -c /etc/patroni/config.yml list"

@@ -7,8 +7,8 @@ import json
 from typing import Any
 
 import pytest
-from harness import TLS
-from harness.lab import Lab, eventually
+from support import TLS
+from support.lab import Lab, eventually
 
 PATRONICTL = "patronictl -c /etc/patroni/config.yml"
 MISSING_LIBRARY = "no_such_library"

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Metrics, dashboards and access control of the monitoring tier, and the absence of alerts during planned maintenance.
 
-tests/faults/alerts.py covers the alerts that faults raise.
+tests/support/faults/alerts.py covers the alerts that faults raise.
 """
 
 from __future__ import annotations
@@ -22,13 +22,13 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.status.trends
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.dashboards import console
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.dashboards.content import DASHBOARDS
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.monitoring.alerts import DISRUPTION
-from faults.alerts import CALM
-from faults.watch import Prometheus
-from harness import newer_packages, workload
-from harness.lab import Lab, eventually
-from harness.ledger import Ledger
-from harness.readiness import retry
-from harness.snapshots import MONITORED
+from support import newer_packages, workload
+from support.faults.alerts import CALM
+from support.faults.watch import Prometheus
+from support.lab import Lab, eventually
+from support.ledger import Ledger
+from support.readiness import retry
+from support.snapshots import MONITORED
 
 pytestmark = [pytest.mark.snapshot(MONITORED), pytest.mark.usefixtures("prometheus")]
 

@@ -13,13 +13,13 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-import object_stores
 import pytest
-from faults.lab import Machine
-from harness import ROOT, packages
-from harness.backups import run as holdfast_backup
-from harness.lab import Lab
-from harness.playbook import seeded_random
+from support import ROOT, packages
+from support.backups import run as holdfast_backup
+from support.faults.targets import Machine
+from support.lab import Lab
+from support.playbook import seeded_random
+from support.servers import object_stores
 from testinfra.host import Host
 
 KILLS = int(os.environ.get("HOLDFAST_KILLS", "10"))

@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from harness.lab import Lab, eventually
+from support.lab import Lab, eventually
 
 DATA = "/var/lib/postgresql/17/lab"
 PATRONICTL = "patronictl -c /etc/patroni/config.yml"

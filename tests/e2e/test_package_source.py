@@ -10,11 +10,11 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from harness import ROOT, backups, repository, workload
-from harness.lab import Lab
-from harness.ledger import Ledger
-from harness.snapshots import BARE, wait_until_healthy
-from harness.upgrades import server_version
+from support import ROOT, backups, repository, workload
+from support.lab import Lab
+from support.ledger import Ledger
+from support.snapshots import BARE, wait_until_healthy
+from support.upgrades import server_version
 
 pytestmark = pytest.mark.snapshot(BARE)
 

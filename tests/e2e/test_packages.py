@@ -6,8 +6,8 @@ from __future__ import annotations
 import re
 
 import pytest
-from harness.lab import Lab
-from harness.ledger import Ledger
+from support.lab import Lab
+from support.ledger import Ledger
 
 UNITS = ["etcd.service", "patroni.service", "haproxy.service", "pgbouncer.service", "keepalived.service"]
 PACKAGES = ["etcd-server", "patroni", "haproxy", "pgbouncer", "keepalived", "valkey-server"]

@@ -8,15 +8,15 @@ from pathlib import Path
 
 import pytest
 import yaml
-from event_stores import DATA, without_rows
-from harness import INVENTORIES, TLS
-from harness.lab import Lab, eventually
-from harness.snapshots import create_hosts
-from harness.ssh import over_ssh
-from harness.upgrades import allow_reboots
-from harness.workload import check, data, refused, started
+from support import INVENTORIES, TLS
+from support.lab import Lab, eventually
+from support.servers.event_stores import DATA, without_rows
+from support.snapshots import create_hosts
+from support.ssh import over_ssh
+from support.upgrades import allow_reboots
+from support.workload import check, data, refused, started
 
-pytestmark = pytest.mark.ci
+pytestmark = pytest.mark.e2e
 APPLICATIONS = f"--inventory={INVENTORIES / 'applications'}"
 
 

@@ -16,15 +16,15 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-import valkey_load
-from faults import campaign
-from faults.catalogue import FAULTS
-from harness import workload
-from harness.disks import Disk, power_off, power_on
-from harness.lab import Lab, eventually
-from harness.ledger import Ledger
-from harness.playbook import seeded_random
-from harness.snapshots import BARE, INSTALLED, wait_until_booted, wait_until_healthy
+from support import workload
+from support.disks import Disk, power_off, power_on
+from support.faults import campaign
+from support.faults.catalogue import FAULTS
+from support.lab import Lab, eventually
+from support.ledger import Ledger
+from support.playbook import seeded_random
+from support.servers import valkey_load
+from support.snapshots import BARE, INSTALLED, wait_until_booted, wait_until_healthy
 from valkey.exceptions import ValkeyClusterException, ValkeyError
 
 pytestmark = pytest.mark.snapshot(replace(INSTALLED, disks=("/etc", "/var", "/usr/local")))
@@ -136,7 +136,7 @@ def durable_valkey(lab: Lab) -> None:
     lab.play("site", "--tags", "valkey", valkey_appendfsync="always")
 
 
-@pytest.mark.ci
+@pytest.mark.e2e
 @pytest.mark.usefixtures("durable_valkey")
 def test_power_cut_on_all_hosts(lab: Lab) -> None:
     assert cut_under_load(lab, lab.all_hosts, 3) == 0

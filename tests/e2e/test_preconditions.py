@@ -8,9 +8,9 @@ import subprocess
 from typing import Any
 
 import pytest
-from harness import workload
-from harness.lab import Lab, eventually
-from harness.snapshots import wait_until_booted
+from support import workload
+from support.lab import Lab, eventually
+from support.snapshots import wait_until_booted
 
 PATRONICTL = "patronictl -c /etc/patroni/config.yml"
 INSTALL_PGVECTOR = "apt-get update && apt-get install --yes postgresql-$(ls /usr/lib/postgresql)-pgvector"

@@ -7,15 +7,15 @@ import subprocess
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 
-import valkey_load
-from harness import workload
-from harness.disks import power_off
-from harness.lab import Lab, eventually
-from harness.ledger import Ledger
-from harness.pgbench import Pgbench
-from harness.snapshots import wait_until_booted
-from harness.ssh import over_ssh
-from harness.upgrades import allow_reboots
+from support import workload
+from support.disks import power_off
+from support.lab import Lab, eventually
+from support.ledger import Ledger
+from support.pgbench import Pgbench
+from support.servers import valkey_load
+from support.snapshots import wait_until_booted
+from support.ssh import over_ssh
+from support.upgrades import allow_reboots
 
 # pgbench's default script adds the same amount to an account and to the history.
 BALANCED = "SELECT count(*), sum(delta) = (SELECT sum(abalance) FROM pgbench_accounts) FROM pgbench_history"

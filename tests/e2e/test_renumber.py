@@ -6,9 +6,9 @@ from __future__ import annotations
 import subprocess
 
 import valkey
-from harness.lab import Lab, eventually
-from harness.ledger import Ledger
-from harness.playbook import seeded_random
+from support.lab import Lab, eventually
+from support.ledger import Ledger
+from support.playbook import seeded_random
 
 KEYS = 500
 # The last octet of each host's address.

@@ -11,12 +11,12 @@ from typing import Any, Literal
 
 import psycopg
 import pytest
-from harness import backups, restore_model
-from harness.backups import REPOSITORY
-from harness.lab import Lab, eventually
-from harness.ledger import Ledger
-from harness.playbook import Run, seeded_random
-from harness.snapshots import wait_until_booted
+from support import backups, restore_model
+from support.backups import REPOSITORY
+from support.lab import Lab, eventually
+from support.ledger import Ledger
+from support.playbook import Run, seeded_random
+from support.snapshots import wait_until_booted
 
 KILLS = int(os.environ.get("HOLDFAST_KILLS", "10"))
 DATA = "/var/lib/postgresql/17/lab"
@@ -108,7 +108,7 @@ def assert_passwords(lab: Lab, *revoked: str) -> None:
             lab.connect(password=password)
 
 
-@pytest.mark.ci
+@pytest.mark.e2e
 @pytest.mark.nondestructive
 def test_point_in_time_recovery(lab: Lab) -> None:
     timeline = lab.wait_for_replicas()
@@ -131,7 +131,7 @@ def test_point_in_time_recovery(lab: Lab) -> None:
     assert [name for name, host in lab.hosts.items() if host.run(f"ls -d {DATA}.*").rc == 0] == []
 
 
-@pytest.mark.ci
+@pytest.mark.e2e
 @pytest.mark.nondestructive
 def test_restore_to_the_end_of_a_backup(lab: Lab) -> None:
     lab.sql("DROP TABLE IF EXISTS marks; CREATE TABLE marks AS SELECT 'before' AS name", "orderdb")
@@ -144,7 +144,7 @@ def test_restore_to_the_end_of_a_backup(lab: Lab) -> None:
         host.check_output(f"rm -r {DATA}.before-*")
 
 
-@pytest.mark.ci
+@pytest.mark.e2e
 @pytest.mark.nondestructive
 def test_rollback_after_a_failed_probe(lab: Lab) -> None:
     variables, timeline = create_target(lab), lab.wait_for_replicas()

@@ -7,10 +7,10 @@ import re
 from typing import Any
 
 import pytest
-import valkey_load
-from harness import backups
-from harness.backups import DIRECTORY, REPOSITORY
-from harness.lab import Lab
+from support import backups
+from support.backups import DIRECTORY, REPOSITORY
+from support.lab import Lab
+from support.servers import valkey_load
 
 METRICS = "/var/lib/prometheus/node-exporter/holdfast_backup.prom"
 FLIP_A_BIT = """
@@ -28,7 +28,7 @@ def back_up(lab: Lab, engine: str) -> str:
     return str(label)
 
 
-@pytest.mark.ci
+@pytest.mark.e2e
 @pytest.mark.nondestructive
 @pytest.mark.usefixtures("temporary_keys")
 def test_drill_restores_the_newest_backups(lab: Lab) -> None:

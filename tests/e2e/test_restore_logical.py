@@ -7,9 +7,9 @@ import secrets
 from typing import Any
 
 import pytest
-from harness import backups
-from harness.backups import DIRECTORY, job
-from harness.lab import Lab
+from support import backups
+from support.backups import DIRECTORY, job
+from support.lab import Lab
 
 ROWS = 20000
 CREATE = f"""
@@ -49,7 +49,7 @@ def original(lab: Lab) -> str:
     return lab.sql(DESCRIBE, "shop")
 
 
-@pytest.mark.ci
+@pytest.mark.e2e
 @pytest.mark.nondestructive
 def test_database_is_replaced_only_on_request(lab: Lab, original: str) -> None:
     backups.run(lab, *job("logical", databases=["shop"]))

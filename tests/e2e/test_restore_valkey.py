@@ -7,9 +7,9 @@ import json
 from typing import Any
 
 import pytest
-import valkey_load
-from harness import backups
-from harness.lab import Lab
+from support import backups
+from support.lab import Lab
+from support.servers import valkey_load
 
 KEYS = 2000
 
@@ -45,7 +45,7 @@ def test_restore_requires_confirmation_and_an_empty_cluster(lab: Lab, backup: di
     assert key_count(lab) == before
 
 
-@pytest.mark.ci
+@pytest.mark.e2e
 @pytest.mark.nondestructive
 @pytest.mark.usefixtures("temporary_keys")
 def test_restore_and_rollback(lab: Lab, backup: dict[str, Any]) -> None:

@@ -10,10 +10,10 @@ from pathlib import Path
 
 import psycopg
 import pytest
-from harness import TLS
-from harness.lab import Lab
-from harness.playbook import seeded_random
-from harness.workload import applications, authorities, check, data, refused, rotate_passwords, started, unchanged
+from support import TLS
+from support.lab import Lab
+from support.playbook import seeded_random
+from support.workload import applications, authorities, check, data, refused, rotate_passwords, started, unchanged
 
 KILLS = int(os.environ.get("HOLDFAST_ROTATION_KILLS", "3"))
 PASSWORDS = (

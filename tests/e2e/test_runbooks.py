@@ -7,10 +7,10 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import psycopg
-from harness import expired_certificates
-from harness.lab import Lab, eventually
-from harness.ledger import Ledger
-from harness.workload import check, unchanged
+from support import expired_certificates
+from support.lab import Lab, eventually
+from support.ledger import Ledger
+from support.workload import check, unchanged
 
 PATRONICTL = "patronictl -c /etc/patroni/config.yml"
 # Restarts Patroni and leaves PostgreSQL running.

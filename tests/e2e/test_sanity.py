@@ -7,10 +7,10 @@ import os
 import subprocess
 
 import pytest
-from harness import BIN, ROOT
+from support import BIN, ROOT
 
 
-@pytest.mark.ci
+@pytest.mark.e2e
 def test_ansible_test_sanity() -> None:
     environment = {**os.environ, "PATH": f"{BIN}:{os.environ['PATH']}"}
     assert subprocess.run([ROOT / "tools/sanity"], env=environment, check=False).returncode == 0

@@ -11,8 +11,8 @@ from pathlib import Path
 import psycopg
 import pytest
 from cryptography import x509
-from harness import TLS
-from harness.lab import Lab
+from support import TLS
+from support.lab import Lab
 
 SITE = ("site", "--tags", "tls,etcd,patroni,pgbouncer,haproxy")
 

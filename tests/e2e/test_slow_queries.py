@@ -8,12 +8,12 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from harness.lab import Lab
+from support.lab import Lab
 
 PRIVATE = "customer@example.net"
 
 
-@pytest.mark.ci
+@pytest.mark.e2e
 @pytest.mark.nondestructive
 def test_slow_query_and_blocked_session_are_shown_without_parameters(lab: Lab, tmp_path: Path) -> None:
     lab.sql("SELECT pg_stat_statements_reset()")

@@ -19,14 +19,13 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
-import documented
 import pytest
 import yaml
-from harness import BIN, INVENTORIES, INVENTORY, ROOT, packages, playbook
-from harness.lab import Lab, eventually
-from harness.playbook import Run
-from harness.readiness import wait_for_postgresql, wait_for_valkey
-from harness.snapshots import Snapshot, create_hosts, wait_until_booted
+from support import BIN, INVENTORIES, INVENTORY, ROOT, documented, packages, playbook
+from support.lab import Lab, eventually
+from support.playbook import Run
+from support.readiness import wait_for_postgresql, wait_for_valkey
+from support.snapshots import Snapshot, create_hosts, wait_until_booted
 
 FOREIGN = INVENTORIES / "foreign"
 # As FOREIGN sets them.

@@ -7,10 +7,10 @@ import subprocess
 import time
 
 import pytest
-from harness import sites
-from harness.lab import Lab
-from harness.readiness import retry, wait_for_result
-from harness.snapshots import Snapshot, create_hosts, wait_until_booted
+from support import sites
+from support.lab import Lab
+from support.readiness import retry, wait_for_result
+from support.snapshots import Snapshot, create_hosts, wait_until_booted
 
 SLOT = sites.EAST.with_name("slot.yml")
 LOGICAL_SLOTS = "SELECT slot_name FROM pg_replication_slots WHERE slot_type = 'logical'"

@@ -9,10 +9,10 @@ from functools import partial
 from pathlib import Path
 
 import pytest
-from harness.lab import Lab, eventually
-from harness.ledger import Ledger
-from harness.pgbench import Pgbench
-from harness.playbook import seeded_random
+from support.lab import Lab, eventually
+from support.ledger import Ledger
+from support.pgbench import Pgbench
+from support.playbook import seeded_random
 from testinfra.host import Host
 
 RUNS = int(os.environ.get("HOLDFAST_SWITCHOVERS", "20"))

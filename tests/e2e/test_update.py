@@ -12,11 +12,11 @@ import time
 from collections.abc import Sequence
 
 import pytest
-from harness import newer_packages
-from harness.lab import Lab, eventually
-from harness.pgbench import Pgbench
-from harness.playbook import seeded_random
-from harness.workload import unchanged
+from support import newer_packages
+from support.lab import Lab, eventually
+from support.pgbench import Pgbench
+from support.playbook import seeded_random
+from support.workload import unchanged
 
 PACKAGES = {
     "etcd.service": ["etcd-server", "etcd-client"],

@@ -11,10 +11,10 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from harness import ROOT, playbook, workload
-from harness.lab import Lab
-from harness.readiness import wait_for_postgresql, wait_for_valkey
-from harness.snapshots import Snapshot, create_hosts, wait_until_booted
+from support import ROOT, playbook, workload
+from support.lab import Lab
+from support.readiness import wait_for_postgresql, wait_for_valkey
+from support.snapshots import Snapshot, create_hosts, wait_until_booted
 
 # Release 0.3.
 FROM = os.environ.get("HOLDFAST_FROM") or "1dde22a7"

@@ -12,11 +12,11 @@ import time
 from typing import Any
 
 import pytest
-from harness import snapshots, upgrades, workload
-from harness.lab import Lab
-from harness.ledger import Ledger
-from harness.playbook import Run, seeded_random
-from harness.upgrades import GIB, digest, server_version
+from support import snapshots, upgrades, workload
+from support.lab import Lab
+from support.ledger import Ledger
+from support.playbook import Run, seeded_random
+from support.upgrades import GIB, digest, server_version
 
 pytestmark = pytest.mark.snapshot(upgrades.UPGRADED_HOSTS)
 

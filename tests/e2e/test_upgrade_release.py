@@ -11,14 +11,14 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-import valkey_load
-from harness import upgrades, workload
-from harness.lab import Lab
-from harness.ledger import Ledger
-from harness.playbook import seeded_random
-from harness.readiness import retry
-from harness.snapshots import wait_until_booted, wait_until_healthy
-from harness.upgrades import NEW_SUITE
+from support import upgrades, workload
+from support.lab import Lab
+from support.ledger import Ledger
+from support.playbook import seeded_random
+from support.readiness import retry
+from support.servers import valkey_load
+from support.snapshots import wait_until_booted, wait_until_healthy
+from support.upgrades import NEW_SUITE
 from testinfra.host import Host
 
 pytestmark = pytest.mark.snapshot(upgrades.OLD_RELEASE)

@@ -17,11 +17,11 @@ from typing import Any
 
 import pytest
 import valkey
-import valkey_load
-from harness import INVENTORIES
-from harness.lab import Lab, eventually
-from harness.readiness import VALKEY_PORTS, valkey_cli, wait_for_valkey
-from harness.snapshots import Snapshot, create_hosts, wait_until_booted
+from support import INVENTORIES
+from support.lab import Lab, eventually
+from support.readiness import VALKEY_PORTS, valkey_cli, wait_for_valkey
+from support.servers import valkey_load
+from support.snapshots import Snapshot, create_hosts, wait_until_booted
 
 KEYS = 2000
 FOURTH_HOST = INVENTORIES / "valkey_grown"

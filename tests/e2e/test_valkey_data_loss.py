@@ -6,8 +6,8 @@ from __future__ import annotations
 from functools import partial
 
 import pytest
-from harness.lab import Lab, eventually
-from harness.readiness import VALKEY_PORTS, retry, valkey_cli
+from support.lab import Lab, eventually
+from support.readiness import VALKEY_PORTS, retry, valkey_cli
 
 # Each entry runs in the data directory, between a clean stop and the next start.
 DAMAGE = {"reverted": "find . -mindepth 1 -delete; cp -a /tmp/older/. .", "deleted": "find . -mindepth 1 -delete"}

@@ -15,11 +15,10 @@ from typing import Any
 
 import pytest
 import valkey
-import valkey_load
-from faults.watch import Prometheus
-from harness import TLS, artifacts, backups, clients, queues, workload
-from harness.lab import Lab, eventually
-from harness.sentinel import (
+from support import TLS, artifacts, backups, clients, queues, workload
+from support.faults.watch import Prometheus
+from support.lab import Lab, eventually
+from support.sentinel import (
     PLAIN,
     REPLICATED,
     SENTINEL,
@@ -32,8 +31,9 @@ from harness.sentinel import (
     primary,
     wait_for_group,
 )
-from harness.snapshots import BARE, INSTALLED, create_hosts
-from harness.upgrades import allow_reboots
+from support.servers import valkey_load
+from support.snapshots import BARE, INSTALLED, create_hosts
+from support.upgrades import allow_reboots
 
 pytestmark = pytest.mark.snapshot(REPLICATED)
 
@@ -81,7 +81,7 @@ def back_up(lab: Lab) -> str:
     return str(max(one["label"] for one in backups.run(lab, "catalog")["backups"] if one["engine"] == "valkey"))
 
 
-@pytest.mark.ci
+@pytest.mark.e2e
 @pytest.mark.snapshot(INSTALLED)
 def test_migration_from_cluster_mode_and_switchover(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
     with valkey_load.cluster_client(SERVER, lab.valkey_login) as client:

@@ -9,10 +9,10 @@ from contextlib import ExitStack, contextmanager
 from functools import partial
 
 import pytest
-from faults import breakage
-from harness import workload
-from harness.lab import Lab, eventually
-from harness.sentinel import (
+from support import workload
+from support.faults import breakage
+from support.lab import Lab, eventually
+from support.sentinel import (
     REPLICATED,
     SENTINEL_UNIT,
     SERVER,
@@ -61,11 +61,11 @@ def logs(lab: Lab, host: str, text: str) -> bool:
     return eventually(lambda: text in lab.hosts[host].check_output(command), bool, 20)
 
 
-def valkey_primary(targets: breakage.Lab) -> breakage.Machine:
+def valkey_primary(targets: breakage.FaultTargets) -> breakage.Machine:
     return targets.valkey_role("master")[0]
 
 
-FAULTS: dict[str, Callable[[breakage.Lab], breakage.Wound]] = {
+FAULTS: dict[str, Callable[[breakage.FaultTargets], breakage.Wound]] = {
     "killed primary": breakage.valkey_gone,
     "immediate restart": breakage.valkey_server("master", "KILL"),
     "frozen host": breakage.host("pause", valkey_primary),

@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from harness.lab import Lab
+from support.lab import Lab
 
 DISK = "/srv/wal"
 PATRONICTL = "patronictl --config-file /etc/patroni/config.yml"

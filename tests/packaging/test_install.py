@@ -20,8 +20,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
-from checkout import ROOT, copy_checkout
-from interpreters import find_python
+from support.checkout import ROOT, copy_checkout
+from support.interpreters import find_python
 
 # The Python version of Debian 13.
 PYTHON = "3.13"

@@ -6,7 +6,7 @@ from __future__ import annotations
 import subprocess
 
 import pytest
-from harness import ROOT
+from support import ROOT
 
 
 @pytest.mark.parametrize(

@@ -15,7 +15,7 @@ from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.con
     NEWEST_ANSIBLE_CORE,
     OLDEST_ANSIBLE_CORE,
 )
-from ansible_releases import RELEASES
+from support.ansible_releases import RELEASES
 
 ROOT = Path(__file__).resolve().parents[2]
 OLDEST = ".".join(map(str, OLDEST_ANSIBLE_CORE))

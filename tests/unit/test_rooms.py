@@ -7,7 +7,7 @@ import ast
 import re
 
 import pytest
-import rooms
+from support import rooms
 
 FILES = rooms.sources()
 PROGRAMS = rooms.programs()

@@ -7,7 +7,7 @@ import multiprocessing
 import threading
 import time
 
-import run_module
+from support.servers import run_module
 
 
 def test_server_stops_while_a_forked_process_holds_its_pipe() -> None:

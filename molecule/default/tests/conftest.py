@@ -4,8 +4,8 @@
 from __future__ import annotations
 
 import pytest
-from harness.lab import Lab
-from harness.plugin import LAB_NAME
+from support.lab import Lab
+from support.plugin import LAB_NAME
 from testinfra.host import Host
 
 

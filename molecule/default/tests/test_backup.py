@@ -6,7 +6,7 @@ from __future__ import annotations
 import json
 from typing import Any
 
-from harness.lab import Lab, eventually
+from support.lab import Lab, eventually
 
 
 def test_every_job_waits_for_its_next_run(lab: Lab) -> None:

@@ -9,8 +9,8 @@ from typing import Any
 
 import psycopg
 import pytest
-from harness import TLS
-from harness.lab import Lab, eventually
+from support import TLS
+from support.lab import Lab, eventually
 
 ENTRANCES = [
     pytest.param(6432, "orderdb", False, id="pgbouncer"),

@@ -8,8 +8,8 @@ import re
 from typing import Any
 
 import pytest
-from harness import TLS
-from harness.lab import Lab, eventually
+from support import TLS
+from support.lab import Lab, eventually
 from testinfra.backend.base import CommandResult
 
 

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from harness.lab import Lab
+from support.lab import Lab
 
 INTERNAL = [2379, 2380, 8008, 8432]
 BUS = [17001, 17002]

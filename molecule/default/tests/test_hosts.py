@@ -7,8 +7,8 @@ import stat
 import subprocess
 
 import pytest
-from harness import ROOT, TLS
-from harness.lab import Lab, eventually
+from support import ROOT, TLS
+from support.lab import Lab, eventually
 from testinfra.host import Host
 
 SERVICES = [

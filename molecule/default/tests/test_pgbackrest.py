@@ -5,9 +5,9 @@ from __future__ import annotations
 
 import json
 
-from harness import TLS
-from harness.backups import pgbackrest
-from harness.lab import Lab
+from support import TLS
+from support.backups import pgbackrest
+from support.lab import Lab
 
 PORT = 8432
 

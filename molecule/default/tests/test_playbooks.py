@@ -3,8 +3,8 @@
 
 from __future__ import annotations
 
-from harness.lab import Lab
-from harness.workload import invocations
+from support.lab import Lab
+from support.workload import invocations
 
 
 def test_check_passes(lab: Lab) -> None:

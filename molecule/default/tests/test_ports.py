@@ -19,8 +19,8 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
-from harness import ROOT, TLS
-from harness.lab import Lab
+from support import ROOT, TLS
+from support.lab import Lab
 from testinfra.host import Host
 
 PROBE = Path(__file__).with_name("probe.py")

@@ -8,8 +8,8 @@ from typing import Any
 
 import psycopg
 import pytest
-from harness import TLS
-from harness.lab import Lab, eventually
+from support import TLS
+from support.lab import Lab, eventually
 
 # A change without content, by a member's certificate and from its address.
 # Prints the status without a password, with a wrong one, with the right one.

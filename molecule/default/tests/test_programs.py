@@ -4,8 +4,8 @@
 from __future__ import annotations
 
 import yaml
-from harness import ROOT
-from harness.lab import Lab
+from support import ROOT
+from support.lab import Lab
 from testinfra.host import Host
 
 FOLDER = "/usr/local/lib/holdfast/programs"

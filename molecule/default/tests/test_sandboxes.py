@@ -6,8 +6,8 @@ from __future__ import annotations
 import re
 
 import pytest
-from harness import ROOT
-from harness.lab import Lab
+from support import ROOT
+from support.lab import Lab
 from testinfra.host import Host
 
 ROW = re.compile(r"^\| `(?P<unit>[^`]+\.service)` \|(?P<scores>( [\d.]+ \|){3})", re.MULTILINE)

@@ -8,8 +8,8 @@ from collections.abc import Iterator
 
 import pytest
 import valkey
-from harness import TLS
-from harness.lab import Lab, eventually
+from support import TLS
+from support.lab import Lab, eventually
 
 INSTANCES = [(node, port) for node in ("node1", "node2", "node3") for port in (7001, 7002)]
 KEYS = 100_000

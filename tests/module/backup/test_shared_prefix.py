@@ -71,7 +71,7 @@ def test_second_cluster_neither_uploads_nor_expires(tmp_path: Path, cluster: str
     assert len(store.labels(second.backup_dir, "logical")) == 1
 
 
-@pytest.mark.full
+@pytest.mark.e2e_full
 @pytest.mark.parametrize(
     ("cluster", "password", "problem"),
     [("staging", "ours", "contains copies of cluster lab"), ("lab", "theirs", "different passphrase")],
@@ -142,7 +142,7 @@ def test_backup_directory_of_two_clusters_is_not_deleted(tmp_path: Path, monkeyp
     assert "also contains backups of staging" in str(destinations.inspect(options))
 
 
-@pytest.mark.parametrize("kind", ["crypt_password", pytest.param("digest_key", marks=pytest.mark.full)])
+@pytest.mark.parametrize("kind", ["crypt_password", pytest.param("digest_key", marks=pytest.mark.e2e_full)])
 def test_controller_secret_is_checked_against_the_copies(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, kind: str
 ) -> None:

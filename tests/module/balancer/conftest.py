@@ -9,8 +9,8 @@ import shutil
 import subprocess
 
 import pytest
-from plans import probe, render_into
-from postgresql_releases import SUITES, unpack
+from support.plans import probe, render_into
+from support.servers.postgresql_releases import SUITES, unpack
 
 ROOT = pathlib.Path(__file__).parents[3]
 

@@ -23,7 +23,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
-from ports import free_ports
+from support.servers.ports import free_ports
 
 NOW = datetime.datetime.now(datetime.UTC)
 

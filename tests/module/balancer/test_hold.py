@@ -13,7 +13,7 @@ import time
 from collections.abc import Callable, Iterator
 
 import pytest
-from ports import free_ports
+from support.servers.ports import free_ports
 
 from .conftest import ROOT
 

@@ -11,7 +11,7 @@ import subprocess
 import time
 from collections.abc import Callable, Iterator
 
-from ports import free_ports
+from support.servers.ports import free_ports
 
 from .conftest import render
 from .test_configuration import local

@@ -15,8 +15,8 @@ import pytest
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.dashboards import console
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.dashboards.content import DASHBOARDS
 from drivers.tier import wait_for
-from ports import free_ports
-from postgresql_releases import unpack
+from support.servers.ports import free_ports
+from support.servers.postgresql_releases import unpack
 
 
 @pytest.fixture(scope="module", name="url")

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from etcd_servers import Etcd
+from support.servers.etcd_servers import Etcd
 
 
 @pytest.fixture

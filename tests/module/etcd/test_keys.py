@@ -9,9 +9,9 @@ import time
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.client import Client, UnreachableError
 from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.keys import Entry, Keys
-from etcd_servers import Etcd
+from support.servers.etcd_servers import Etcd
 
-pytestmark = pytest.mark.core
+pytestmark = pytest.mark.test
 
 
 def test_a_watch_tells_at_once_and_ends_in_silence(etcd: Etcd) -> None:

@@ -6,10 +6,10 @@ from __future__ import annotations
 import shutil
 
 import pytest
-from etcd_servers import Etcd
-from run_module import fail_module, run_module
+from support.servers.etcd_servers import Etcd
+from support.servers.run_module import fail_module, run_module
 
-pytestmark = pytest.mark.core
+pytestmark = pytest.mark.test
 
 
 def test_where_no_cluster_runs_there_is_nothing_to_join(etcd: Etcd) -> None:

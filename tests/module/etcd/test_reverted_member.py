@@ -7,10 +7,10 @@ import shutil
 from pathlib import Path
 
 import pytest
-from etcd_servers import Etcd
-from patroni_members import until
+from support.servers.etcd_servers import Etcd
+from support.servers.patroni_members import until
 
-pytestmark = pytest.mark.full
+pytestmark = pytest.mark.e2e_full
 
 NAMES = ["e1", "e2", "e3"]
 

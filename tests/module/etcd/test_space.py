@@ -6,8 +6,8 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-from etcd_servers import Etcd
-from run_module import fail_module, run_module
+from support.servers.etcd_servers import Etcd
+from support.servers.run_module import fail_module, run_module
 
 QUOTA = 4
 VALUE = "x" * 130_000

@@ -8,8 +8,8 @@ import signal
 import time
 
 import pytest
-from event_stores import DATA, JOURNALS
-from run_module import fail_module, run_module, start
+from support.servers.event_stores import DATA, JOURNALS
+from support.servers.run_module import fail_module, run_module, start
 
 # The schemas are in every dump; the first of these mappings leaves them empty.
 PLAIN = {"default": "default-plain", "postgresql": "postgresql-plain"}

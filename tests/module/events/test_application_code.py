@@ -6,9 +6,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 import pytest
-from event_stores import DATA, NEW, Server, without_rows
-from harness.callers import RECORDER, callers
-from run_module import run_module
+from support.callers import RECORDER, callers
+from support.servers.event_stores import DATA, NEW, Server, without_rows
+from support.servers.run_module import run_module
 
 STORES = {
     "event_store": (f"{NEW}/guid", "events.mt_events"),

@@ -15,8 +15,8 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.events import
 from ansible_collections.holdfast.persistence.plugins.module_utils.events.azure_account import Way
 from ansible_collections.holdfast.persistence.plugins.module_utils.events.azure_read import Known, Order
 from ansible_collections.holdfast.persistence.plugins.module_utils.events.psql import Reach, Session
-from azure_journal import SETS, Recorded
-from run_module import fail_module, run_module
+from support.servers.azure_journal import SETS, Recorded
+from support.servers.run_module import fail_module, run_module
 
 MAPPINGS = ("default", "postgresql")
 

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.events import psql
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from run_module import fail_module, run_module
+from support.servers.run_module import fail_module, run_module
 
 STORE = "marten-9.58.0/tagged"
 JOURNAL = "akka-sql-1.5.73/default-plain"

@@ -24,7 +24,8 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.events import
 from ansible_collections.holdfast.persistence.plugins.module_utils.events import job
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.cluster import Cluster, Member
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from events.test_encryption import new_key
+
+from .test_encryption import new_key
 
 NEW = "marten-9.58.0"
 ENGINES = {"events": job.run}

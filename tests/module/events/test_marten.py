@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 import pytest
-from event_stores import STORES
+from support.servers.event_stores import STORES
 
 
 @pytest.mark.parametrize("store", STORES)

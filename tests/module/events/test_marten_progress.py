@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 import pytest
-from event_stores import OWN_EVENT, pair
+from support.servers.event_stores import OWN_EVENT, pair
 
 PROJECTIONS = "SELECT name, last_seq_id FROM events.mt_event_progression WHERE name NOT LIKE 'HighWater%'"
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from event_stores import NEW, PROGRESS, pair
+from support.servers.event_stores import NEW, PROGRESS, pair
 
 
 @pytest.mark.parametrize(("release", "options"), [(7, {}), (8, {"rebuild_keys": True}), (8, {"mode": "append"})])

@@ -9,7 +9,7 @@ import re
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.events.psql import Session
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from event_stores import OWN_EVENT, PROGRESS, middle, pair
+from support.servers.event_stores import OWN_EVENT, PROGRESS, middle, pair
 
 NEWS = "CREATE TABLE events.mt_news (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, body json);"
 SOME_NEWS = "INSERT INTO events.mt_news (body) VALUES ('[1]'), (NULL);"

@@ -19,8 +19,8 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.events.export
 from ansible_collections.holdfast.persistence.plugins.module_utils.events.psql import Session
 from ansible_collections.holdfast.persistence.plugins.module_utils.events.target import DesiredState
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from event_stores import NEW, PROGRESS, middle, without_rows
-from run_module import fail_module, start
+from support.servers.event_stores import NEW, PROGRESS, middle, without_rows
+from support.servers.run_module import fail_module, start
 
 
 @pytest.mark.parametrize("shape", ["guid", "tagged", "archived", "tenants", "source"])
@@ -384,7 +384,7 @@ def dying(after):
         export.psql.compress = original
 
 
-@pytest.mark.full
+@pytest.mark.e2e_full
 def test_import_killed_ten_times_writes_each_event_exactly_once(server, store):
     server.make("source", f"{NEW}/guid")
     grow(server, "source", 30_000)

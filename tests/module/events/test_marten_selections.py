@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from event_stores import NEW, pair
+from support.servers.event_stores import NEW, pair
 
 
 @pytest.mark.parametrize("shape", ["tagged", "archived"])

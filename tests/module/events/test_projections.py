@@ -12,8 +12,8 @@ from typing import Any
 import psycopg
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer import clients, leftovers
-from event_stores import Server
-from harness.callers import RECORDER
+from support.callers import RECORDER
+from support.servers.event_stores import Server
 
 EARLIER = "now() - interval '1 hour'"
 STALL = f"""

@@ -21,7 +21,6 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-import plans
 import psycopg
 import pytest
 import valkey
@@ -36,13 +35,14 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.host i
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.grammar import table
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import definitions
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.secrets import found
-from ports import free_ports
-from postgresql_releases import lay_out, unpack
-from random_inventory import ADDRESS, Drawer, draw_variables, list_places
-from run_module import run_module
+from support import plans
+from support.random_inventory import ADDRESS, Drawer, draw_variables, list_places
+from support.servers.ports import free_ports
+from support.servers.postgresql_releases import lay_out, unpack
+from support.servers.run_module import run_module
 
 # An even seed uses Valkey's replication mode.
-SEEDS = [2, *(pytest.param(seed, marks=pytest.mark.full) for seed in (1, *range(3, 31)))]
+SEEDS = [2, *(pytest.param(seed, marks=pytest.mark.e2e_full) for seed in (1, *range(3, 31)))]
 # PostgreSQL and PgBouncer do not run as root.
 USER = "nobody" if os.geteuid() == 0 else pwd.getpwuid(os.geteuid()).pw_name
 TOOLS = ("chrony", "keepalived", "pgbackrest", "prometheus-alertmanager")

@@ -11,7 +11,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from postgresql_releases import ROOT, unpack
+from support.servers.postgresql_releases import ROOT, unpack
 
 # This namespace is node1. `peer` is the load balancer node2, and `other` is not part of the cluster.
 NETWORK = """
@@ -54,18 +54,18 @@ def run_on_network(family: str, script: str) -> str:
     ("family", "setup", "expected"),
     [
         ("ipv4", "on other 100; on other 11", {"vip_in_use", "address_in_use"}),
-        pytest.param("ipv6", "on other 100; on other 11", {"vip_in_use", "address_in_use"}, marks=pytest.mark.full),
+        pytest.param("ipv6", "on other 100; on other 11", {"vip_in_use", "address_in_use"}, marks=pytest.mark.e2e_full),
         ("ipv4", "on peer 100", set()),
-        pytest.param("ipv6", "on peer 100", set(), marks=pytest.mark.full),
-        pytest.param("ipv4", "on peer 100; on other 100", {"vip_in_use"}, marks=pytest.mark.full),
-        pytest.param("ipv4", "add 100 lan; on other 100", {"vip_in_use"}, marks=pytest.mark.full),
-        pytest.param("ipv6", "add 100 lan; ip -n peer link set eth0 down", set(), marks=pytest.mark.full),
+        pytest.param("ipv6", "on peer 100", set(), marks=pytest.mark.e2e_full),
+        pytest.param("ipv4", "on peer 100; on other 100", {"vip_in_use"}, marks=pytest.mark.e2e_full),
+        pytest.param("ipv4", "add 100 lan; on other 100", {"vip_in_use"}, marks=pytest.mark.e2e_full),
+        pytest.param("ipv6", "add 100 lan; ip -n peer link set eth0 down", set(), marks=pytest.mark.e2e_full),
         # A cloud network answers for every address.
         pytest.param(
             "ipv4",
             "ip -n other link set lo up; ip -n other route add local 198.18.0.0/24 dev lo; ip -n peer link set eth0 down",
             set(),
-            marks=pytest.mark.full,
+            marks=pytest.mark.e2e_full,
         ),
     ],
 )

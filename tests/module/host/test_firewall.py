@@ -8,7 +8,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from postgresql_releases import ROOT, unpack
+from support.servers.postgresql_releases import ROOT, unpack
 
 PROGRAM = ROOT / "roles/host/files/firewall-stands"
 BACK = ROOT / "roles/host/files/firewall-back"

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 import yaml
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.monitoring.alerts import alerts, rule_file, timing_of
-from postgresql_releases import ROOT, unpack
+from support.servers.postgresql_releases import ROOT, unpack
 
 TIMINGS = yaml.safe_load((ROOT / "roles/cluster/vars/main.yml").read_text())["cluster_timings"]
 TIMING = timing_of(TIMINGS["fast"], 15)
@@ -281,7 +281,7 @@ def test_an_active_alert_is_never_suppressed(promtool: str, tmp_path: Path, minu
     evaluate(promtool, tmp_path, {"interval": "1m", "input_series": inputs, "promql_expr_test": queries}, interval="2m")
 
 
-@pytest.mark.full
+@pytest.mark.e2e_full
 def test_a_reboot_is_suppressed_even_if_scraped_first_and_only_while_it_lasts(promtool: str, tmp_path: Path) -> None:
     """The host goes down at 20m and stays down. Its record is scraped 45 s later, and disappears at 30m."""
     start = series_of("HostDown", disrupt("one", "host")[0])["series"]

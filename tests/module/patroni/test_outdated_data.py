@@ -7,10 +7,10 @@ from collections.abc import Iterator
 
 import psycopg
 import pytest
-from patroni_members import STREAMING, Cluster, members, until
-from run_module import run_module
+from support.servers.patroni_members import STREAMING, Cluster, members, until
+from support.servers.run_module import run_module
 
-pytestmark = pytest.mark.full
+pytestmark = pytest.mark.e2e_full
 
 NAMES = ("n1", "n2", "n3")
 ROWS = "SELECT count(*) FROM marks"

@@ -26,9 +26,9 @@ from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.certifica
     make_authority,
     make_key,
 )
-from run_module import fail_module, run_module
+from support.servers.run_module import fail_module, run_module
 
-pytestmark = pytest.mark.core
+pytestmark = pytest.mark.test
 
 SYSTEM = "7711149091995491723"
 TIMINGS = {"ttl": 20, "loop_wait": 5, "retry_timeout": 5}

@@ -4,11 +4,11 @@
 from __future__ import annotations
 
 import pytest
-from patroni_members import STREAMING, USER, members, until
-from postgresql.conftest import load_program
-from run_module import run_module
+from support.servers.patroni_members import STREAMING, USER, members, until
+from support.servers.postgresql import load_program
+from support.servers.run_module import run_module
 
-pytestmark = pytest.mark.full
+pytestmark = pytest.mark.e2e_full
 
 STATUS = "SELECT wal_status FROM pg_replication_slots WHERE slot_name = 'n2'"
 LOGICAL = "SELECT string_agg(slot_name, ',' ORDER BY slot_name) FROM pg_replication_slots WHERE slot_type = 'logical'"

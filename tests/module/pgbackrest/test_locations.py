@@ -15,9 +15,9 @@ from pathlib import Path
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import locations
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from run_module import fail_module
+from support.servers.run_module import fail_module
 
-pytestmark = [pytest.mark.core, pytest.mark.skipif(os.geteuid() != 0, reason="changes owners")]
+pytestmark = [pytest.mark.test, pytest.mark.skipif(os.geteuid() != 0, reason="changes owners")]
 OWNER, SUFFIX = "nobody", ".before-1"
 
 

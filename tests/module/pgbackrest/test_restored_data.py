@@ -16,8 +16,8 @@ from typing import Any
 
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import access
-from postgresql_releases import lay_out, unpack
-from run_module import run_module
+from support.servers.postgresql_releases import lay_out, unpack
+from support.servers.run_module import run_module
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="runs the servers as postgres")
 MARKER, PASSPHRASE = "unmasked-value", "the passphrase of the source"
@@ -167,13 +167,13 @@ def test_clone_sql_cannot_read_the_credentials_of_the_source(site: Site, source:
     assert PASSPHRASE not in text
 
 
-@pytest.mark.full
+@pytest.mark.e2e_full
 def test_clone_fails_if_vacuum_skips_a_table_in_a_database_that_hides_warnings(site: Site) -> None:
     with pytest.raises(Exception, match=r"clone_sql\[0\] failed.*vacuum"):
         create_clone(site, "skipped", [{"database": "shop", "query": "VACUUM FULL customers", "role": "outsider"}])
 
 
-@pytest.mark.full
+@pytest.mark.e2e_full
 def test_restore_brings_back_no_revoked_login(site: Site) -> None:
     site.restore(
         "restored", {"retired_roles": ["removed", "pg_monitor"]}, stanza="source", locked_users=["locked", "unknown"]

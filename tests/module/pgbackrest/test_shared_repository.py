@@ -18,14 +18,13 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-import plans
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import access, reader
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations import disaster_recovery
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations.run import Run
-from harness import playbook
-from postgresql_releases import SUITES, lay_out, unpack
-from run_module import ModuleFailedError, finish, start
+from support import plans, playbook
+from support.servers.postgresql_releases import SUITES, lay_out, unpack
+from support.servers.run_module import ModuleFailedError, finish, start
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="runs pgBackRest as postgres")
 UTILS = "ansible_collections.holdfast.persistence.plugins.module_utils"
@@ -172,7 +171,7 @@ def test_promoted_standby_does_not_start_archiving_to_the_repository_of_a_runnin
             finish(start("_pgbackrest_restore", {**options, "step": "guard", "hosts": hosts}))
 
 
-@pytest.mark.full
+@pytest.mark.e2e_full
 def test_pgbackrest_ignores_heartbeats(repository: Repository) -> None:
     before = repository.run(["--output=json", "info"])
     repository.beat()
@@ -217,7 +216,7 @@ def test_outage_blocks_only_a_change_of_passphrase_and_a_kit(
     assert "cannot be verified" in findings("kit")
 
 
-@pytest.mark.full
+@pytest.mark.e2e_full
 def test_repository_of_a_running_cluster_is_neither_shared_nor_deleted(
     repository: Repository, findings: Callable[..., str]
 ) -> None:

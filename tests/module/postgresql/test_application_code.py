@@ -29,9 +29,9 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.up
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.server import Server
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.steps import COPY
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from harness.callers import RECORDER, SHADOWS, TABLE, callers
-from postgresql.conftest import PASSWORD, USER, Authority, Database
-from run_module import fail_module, run_module
+from support.callers import RECORDER, SHADOWS, TABLE, callers
+from support.servers.postgresql import PASSWORD, USER, Authority, Database
+from support.servers.run_module import fail_module, run_module
 
 LIMITED = {"limited"}
 SETTINGS = {
@@ -396,7 +396,7 @@ def test_upgrade_copies_rows_regardless_of_the_databases_role(shop: Shop, old: S
         old.ask(f"DROP SUBSCRIPTION {COPY}", "copy")
 
 
-@pytest.mark.full
+@pytest.mark.e2e_full
 def test_restore_accepts_dots_in_schemas_and_tables(shop: Shop, old: Server) -> None:
     shop.define(
         """CREATE SCHEMA "a.b"; CREATE TABLE "a.b".c AS SELECT 1 AS id; CREATE TABLE "a.b".d ();

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade import prerequisites, queries
-from run_module import run_module
+from support.servers.run_module import run_module
 
 
 @pytest.fixture(params=["default", "en-x-icu"])

@@ -12,7 +12,6 @@ from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
-import plans
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import extensions, load, logical
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.context import Context
@@ -26,13 +25,14 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.up
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.rehearsal import rehearse
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.server import Server
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from harness.callers import RECORDER, callers
-from harness.extensions import CASES, record, verify
-from harness.lab import eventually
-from postgresql_releases import lay_out
-from run_module import fail_module, run_module
+from support import plans
+from support.callers import RECORDER, callers
+from support.extensions import CASES, record, verify
+from support.lab import eventually
+from support.servers.postgresql_releases import lay_out
+from support.servers.run_module import fail_module, run_module
 
-pytestmark = pytest.mark.full
+pytestmark = pytest.mark.e2e_full
 USER = "nobody" if os.geteuid() == 0 else os.environ["USER"]
 
 

@@ -8,7 +8,7 @@ import time
 import psycopg
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql import lock_delay
-from run_module import run_module
+from support.servers.run_module import run_module
 
 FREE = "NOT EXISTS (SELECT FROM pg_locks WHERE locktype = 'advisory')"
 LOCKS = {"postgres": [[-5000000000], [-1, 7], [822875848]]}

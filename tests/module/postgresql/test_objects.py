@@ -7,7 +7,7 @@ from typing import Any
 
 import psycopg
 import pytest
-from run_module import fail_module, run_module
+from support.servers.run_module import fail_module, run_module
 
 ROLES = [
     {"name": "shop reader", "flags": ["NOLOGIN"]},

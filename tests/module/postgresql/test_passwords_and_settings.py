@@ -17,9 +17,9 @@ from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.certifica
     make_authority,
     make_key,
 )
-from run_module import ModuleFailedError, fail_module, run_module
+from support.servers.run_module import ModuleFailedError, fail_module, run_module
 
-pytestmark = pytest.mark.core
+pytestmark = pytest.mark.test
 
 
 @pytest.fixture

@@ -14,8 +14,8 @@ import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.remote import Pools
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 from drivers.tier import DATABASE, ROOT, Bouncer, Tier
-from postgresql.conftest import USER
-from postgresql_releases import SUITES
+from support.servers.postgresql import USER
+from support.servers.postgresql_releases import SUITES
 
 SESSION = f"{DATABASE}_session"
 
@@ -110,7 +110,7 @@ def test_in_the_mode_clean_no_setting_and_no_lock_reaches_another_client(tier, c
     assert leaks(fast) == ("pg_catalog", 1)
 
 
-@pytest.mark.parametrize("suite", ["trixie", pytest.param("forky", marks=pytest.mark.full)])
+@pytest.mark.parametrize("suite", ["trixie", pytest.param("forky", marks=pytest.mark.e2e_full)])
 def test_parameters_that_are_tracked_stay_private(tier, suite):
     bouncer = tier.bouncer(suite, {"pgbouncer_default_pool_size": 1, "pgbouncer_reserve_pool_size": 0})
     access = tier.access(bouncer.port)
@@ -139,7 +139,7 @@ def test_what_cannot_be_kept_is_refused(tier, checked):
         psycopg.connect(**tier.access(checked.port), options="-c statement_timeout=1000")
 
 
-@pytest.mark.full
+@pytest.mark.e2e_full
 def test_on_debian_14_the_search_path_belongs_to_the_client():
     with Tier(("forky", 18)) as tier:
         bouncer = tier.bouncer("forky", {"pgbouncer_default_pool_size": 1, "pgbouncer_reserve_pool_size": 0})

@@ -18,9 +18,9 @@ from typing import Any
 import psycopg
 import pytest
 from drivers.tier import wait_for
-from ports import free_ports
-from postgresql_releases import unpack
-from run_module import run_module
+from support.servers.ports import free_ports
+from support.servers.postgresql_releases import unpack
+from support.servers.run_module import run_module
 
 # PgBouncer refuses to run as root.
 USER = "nobody" if os.geteuid() == 0 else pwd.getpwuid(os.geteuid()).pw_name

@@ -11,7 +11,8 @@ import subprocess
 import sys
 from pathlib import Path
 
-from .conftest import ROOT, patroni
+from support import ROOT
+from support.servers.postgresql import patroni
 
 MEMBERS = [
     {"name": "node1", "role": "leader", "state": "running"},

@@ -9,10 +9,9 @@ import time
 import pytest
 from ansible.module_utils.testing import patch_module_args
 from ansible_collections.holdfast.persistence.plugins.modules import postgresql_replication_check
+from support.servers.postgresql import PASSWORD, patroni
 
-from .conftest import PASSWORD, patroni
-
-pytestmark = pytest.mark.core
+pytestmark = pytest.mark.test
 
 
 @pytest.fixture(name="run")

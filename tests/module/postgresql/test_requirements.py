@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni import preconditions
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql import requirements
-from run_module import run_module
+from support.servers.run_module import run_module
 
 SCHEMA = """
 CREATE EXTENSION hstore;

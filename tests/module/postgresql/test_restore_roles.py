@@ -14,7 +14,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.backup import
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.selection import parse_desired
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql import scram
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import PSQL_OPTIONS
-from run_module import run_module
+from support.servers.run_module import run_module
 
 ROLES = ("app", "lost_app", "analyst", "lost_analyst", "retired", "absent")
 INVENTORY = {"declared_passwords": {"app": "new", "lost_app": "new"}, "absent_users": ["absent"]}

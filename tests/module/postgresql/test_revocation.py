@@ -12,7 +12,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.de
 from drivers.tier import Tier
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from run_module import fail_module, run_module
+from support.servers.run_module import fail_module, run_module
 
 USERS, SCHEMAS = ["ann", "bob", "o'x y"], ["sales", "Audit"]
 TABLES = "CREATE TABLE items (id serial PRIMARY KEY)"
@@ -75,7 +75,9 @@ class Server:
 
 
 @pytest.fixture(
-    scope="module", params=[pytest.param(("bookworm", 15), marks=pytest.mark.full), ("trixie", 17)], ids=["15", "17"]
+    scope="module",
+    params=[pytest.param(("bookworm", 15), marks=pytest.mark.e2e_full), ("trixie", 17)],
+    ids=["15", "17"],
 )
 def server(request):
     with Tier(request.param) as tier:

@@ -8,8 +8,8 @@ from concurrent.futures import ThreadPoolExecutor
 import psycopg
 import pytest
 from drivers.tier import DATABASE, OWNER, Bouncer, Tier
-from postgresql.conftest import USER
-from run_module import ModuleFailedError, run_module
+from support.servers.postgresql import USER
+from support.servers.run_module import ModuleFailedError, run_module
 
 
 @pytest.fixture(scope="module")

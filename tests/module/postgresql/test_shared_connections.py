@@ -15,8 +15,8 @@ from drivers.catalogue import PYTHON, SESSION, TRANSACTION, Driver, install_pyth
 from drivers.run import run
 from drivers.switched import problems, through
 from drivers.tier import DATABASE, OTHER, OWNER, ROOT, Bouncer, Tier
-from postgresql.conftest import USER, load_program
-from run_module import run_module
+from support.servers.postgresql import USER, load_program
+from support.servers.run_module import run_module
 
 # Two drivers for the shared pool and one for sessions; tests/e2e/test_drivers.py tests them all.
 DRIVERS = {"psycopg3.py": DATABASE, "asyncpg_.py": DATABASE, "pg8000_.py": f"{DATABASE}_session"}
@@ -67,7 +67,7 @@ def connect(tier: Tier, bouncer: Bouncer, user: str = OWNER) -> psycopg.Connecti
 
 
 @pytest.mark.parametrize("name", DRIVERS)
-@pytest.mark.full
+@pytest.mark.e2e_full
 def test_a_driver_is_right_on_its_pool_and_after_a_migration_that_renews_it(tier, bouncer, inspect, name):
     install_python()
 
@@ -155,7 +155,7 @@ def test_who_asks_a_pool_without_a_server_does_not_wait_for_one(tier, bouncer):
     assert answer["seconds"] < 60
 
 
-@pytest.mark.full
+@pytest.mark.e2e_full
 def test_drivers_go_through_a_switchover_and_the_loss_of_the_primary():
     install_python()
     chosen = [

@@ -18,9 +18,9 @@ import psycopg
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.rehearsal import rehearse
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade.server import Server
-from ports import free_ports
-from postgresql_releases import lay_out
-from run_module import run_module, start
+from support.servers.ports import free_ports
+from support.servers.postgresql_releases import lay_out
+from support.servers.run_module import run_module, start
 
 USER = "postgres" if os.geteuid() == 0 else pwd.getpwuid(os.geteuid()).pw_name
 ROWS = 20_000

@@ -15,11 +15,11 @@ from typing import Any
 
 import psycopg
 import pytest
-from patroni_members import STREAMING, Cluster, members, until
-from run_module import ModuleFailedError, run_module, start
+from support.servers.patroni_members import STREAMING, Cluster, members, until
+from support.servers.run_module import ModuleFailedError, run_module, start
 
 # The tests are the consecutive steps of one upgrade.
-pytestmark = [pytest.mark.full, pytest.mark.random_order(disabled=True)]
+pytestmark = [pytest.mark.e2e_full, pytest.mark.random_order(disabled=True)]
 
 MODULE = "_postgresql_upgrade_copy"
 PRIMARY, REPLICA = "n1", "n2"

@@ -9,9 +9,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 import psycopg
 import pytest
-from patroni_members import STREAMING, Cluster, members, until
+from support.servers.patroni_members import STREAMING, Cluster, members, until
 
-pytestmark = pytest.mark.full
+pytestmark = pytest.mark.e2e_full
 
 NAMES = ("n1", "n2", "n3")
 DIGEST = "SELECT md5(string_agg(t::text, ',' ORDER BY id)) FROM numbers t"

@@ -6,7 +6,7 @@ from __future__ import annotations
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni import wal
 
-pytestmark = pytest.mark.core
+pytestmark = pytest.mark.test
 
 FLUSHED = "SELECT (pg_current_wal_flush_lsn() - '0/0')::bigint"
 

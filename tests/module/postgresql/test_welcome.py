@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 from drivers.tier import Tier
-from postgresql.conftest import load_program
+from support.servers.postgresql import load_program
 
 NEXT = "SELECT pg_snapshot_xmax(pg_current_snapshot())::text::bigint"
 

@@ -8,12 +8,12 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from etcd_servers import Etcd
-from ports import free_ports
-from run_module import fail_module, run_module
-from valkey_servers import ValkeyServers
+from support.servers.etcd_servers import Etcd
+from support.servers.ports import free_ports
+from support.servers.run_module import fail_module, run_module
+from support.servers.valkey_servers import ValkeyServers
 
-pytestmark = pytest.mark.core
+pytestmark = pytest.mark.test
 
 
 def ask(**questions: dict[str, Any]) -> dict[str, Any]:

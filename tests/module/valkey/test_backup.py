@@ -17,12 +17,12 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-import valkey_load
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import store
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.valkey.restore_source import left
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.valkey import RULES
-from run_module import ModuleFailedError, fail_module, finish, run_module, start
-from valkey_servers import ValkeyServers
+from support.servers import valkey_load
+from support.servers.run_module import ModuleFailedError, fail_module, finish, run_module, start
+from support.servers.valkey_servers import ValkeyServers
 
 KEYS = 5000
 HASHES = 10
@@ -337,7 +337,7 @@ def test_killed_backups_leave_nothing_that_looks_good(tmp_path: Path) -> None:
         assert not [name for name in store.names(str(tmp_path), "valkey") if name.endswith(".partial")]
 
 
-@pytest.mark.full
+@pytest.mark.e2e_full
 def test_killed_restores_go_on(backup: tuple[Path, str, dict[str, int]], tmp_path: Path) -> None:
     """Killed again and again, then run to the end by a budget of a moment: all is there, nothing runs any more."""
     chance = random.Random(11)
@@ -430,7 +430,7 @@ def test_an_unfinished_restore_goes_back_to_nothing(backup: tuple[Path, str, dic
         assert "No previous restore was found" in fail_module("valkey_restore", {**desired, "action": "rollback"})
 
 
-@pytest.mark.parametrize("existing", ["flush", pytest.param("replace", marks=pytest.mark.full)])
+@pytest.mark.parametrize("existing", ["flush", pytest.param("replace", marks=pytest.mark.e2e_full)])
 def test_rollback_keeps_data_that_the_restore_failed_to_back_up(
     backup: tuple[Path, str, dict[str, int]], tmp_path: Path, existing: str
 ) -> None:

@@ -13,13 +13,13 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-import valkey_load
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.valkey.restore_source import left
-from harness import playbook
-from run_module import ROOT, run_module
-from valkey_servers import PASSWORD, ValkeyServers
+from support import playbook
+from support.servers import valkey_load
+from support.servers.run_module import ROOT, run_module
+from support.servers.valkey_servers import PASSWORD, ValkeyServers
 
-pytestmark = pytest.mark.core
+pytestmark = pytest.mark.test
 
 KEYS = 2000
 
@@ -137,7 +137,7 @@ def test_nothing_is_verified_without_a_backup(program: Program, tmp_path: Path) 
     assert "contains no Valkey backups" in text
 
 
-@pytest.mark.full
+@pytest.mark.e2e_full
 @pytest.mark.parametrize(
     ("variables", "expected"),
     [

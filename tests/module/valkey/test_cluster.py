@@ -11,8 +11,8 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import Client, Endpoint, Options
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import parse_nodes
-from run_module import fail_module, finish, run_module, start
-from valkey_servers import ValkeyServers, wait_for
+from support.servers.run_module import fail_module, finish, run_module, start
+from support.servers.valkey_servers import ValkeyServers, wait_for
 
 KINDS = [("8.1", False), ("9.1", False), ("8.1", True), ("9.1", True)]
 IDS = ["8.1 plain", "9.1 plain", "8.1 tls", "9.1 tls"]
@@ -207,7 +207,7 @@ def test_servers_that_wait_for_long_form_at_once() -> None:
     assert any(more() < 4 for _attempt in range(3))
 
 
-@pytest.mark.full
+@pytest.mark.e2e_full
 def test_many_servers_with_tls_are_not_hurried() -> None:
     """At the pace of a small cluster, or with a brief timeout, they declare each other failed on a busy machine."""
     with ValkeyServers("8.1", 30, secure=True) as servers, ThreadPoolExecutor() as beside:

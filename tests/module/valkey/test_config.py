@@ -16,9 +16,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from ports import free_ports
-from run_module import fail_module, run_module, start
-from valkey_servers import binaries, make_certificates
+from support.servers.ports import free_ports
+from support.servers.run_module import fail_module, run_module, start
+from support.servers.valkey_servers import binaries, make_certificates
 
 PASSWORD = "correct-horse"
 USERS = "user default off\nuser admin on >{password} ~* &* +@all\n"

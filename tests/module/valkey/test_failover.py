@@ -8,10 +8,10 @@ import signal
 from typing import Any
 
 import pytest
-import valkey_load
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations.valkey_restart import order
-from run_module import fail_module, run_module
-from valkey_servers import ValkeyServers, binaries, wait_for
+from support.servers import valkey_load
+from support.servers.run_module import fail_module, run_module
+from support.servers.valkey_servers import ValkeyServers, binaries, wait_for
 
 KEYS = 2000
 HEALTHY = {"node_unreachable", "node_failed", "node_suspected", "replica_link_down", "replicas_missing"}

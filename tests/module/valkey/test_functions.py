@@ -6,9 +6,9 @@ from __future__ import annotations
 import threading
 
 import pytest
-import valkey_load
-from run_module import run_module
-from valkey_servers import ValkeyServers
+from support.servers import valkey_load
+from support.servers.run_module import run_module
+from support.servers.valkey_servers import ValkeyServers
 
 SETTINGS = {"maxmemory": "0", "cluster-allow-replica-migration": "no"}
 KEYS = 4000

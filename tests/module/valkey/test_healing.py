@@ -7,8 +7,8 @@ import signal
 from collections.abc import Iterator
 
 import pytest
-from run_module import fail_module, run_module
-from valkey_servers import ValkeyServers, wait_for
+from support.servers.run_module import fail_module, run_module
+from support.servers.valkey_servers import ValkeyServers, wait_for
 
 TAG = "{a}"
 NUMBER = 200

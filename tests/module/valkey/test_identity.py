@@ -7,9 +7,9 @@ import shutil
 from pathlib import Path
 
 import pytest
-import valkey_load
-from run_module import fail_module, run_module
-from valkey_servers import ValkeyServers
+from support.servers import valkey_load
+from support.servers.run_module import fail_module, run_module
+from support.servers.valkey_servers import ValkeyServers
 
 KEYS = 1000
 

@@ -7,9 +7,9 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-import valkey_load
-from run_module import fail_module, run_module
-from valkey_servers import ValkeyServers, wait_for
+from support.servers import valkey_load
+from support.servers.run_module import fail_module, run_module
+from support.servers.valkey_servers import ValkeyServers, wait_for
 
 # This key is in slot 3300, which the first server owns.
 KEY = "b"

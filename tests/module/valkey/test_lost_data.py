@@ -11,9 +11,9 @@ from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
-from run_module import fail_module, run_module
-from valkey_servers import wait_for
-from valkey_units import KEY, Unit, cluster, group, reconcile, wait_for_sync, write
+from support.servers.run_module import fail_module, run_module
+from support.servers.valkey_servers import wait_for
+from support.servers.valkey_units import KEY, Unit, cluster, group, reconcile, wait_for_sync, write
 
 Deploy = Callable[..., tuple[list[Unit], list[Unit]]]
 MODES = ("cluster", "replication")
@@ -72,7 +72,7 @@ def set_sentinel_timeout(shard: list[Unit], seconds: int) -> None:
 
 
 def full(*values: object) -> object:
-    return pytest.param(*values, marks=pytest.mark.full)
+    return pytest.param(*values, marks=pytest.mark.e2e_full)
 
 
 @pytest.mark.parametrize(
@@ -144,7 +144,7 @@ def test_reverted_primary_hands_over(deploy: Deploy, mode: str, taken: str) -> N
     assert_kept(shard)
 
 
-@pytest.mark.full
+@pytest.mark.e2e_full
 def test_primary_reverted_to_its_time_as_a_replica_hands_over(deploy: Deploy) -> None:
     shard, others = deploy("cluster")
     (replica,) = set(shard) - {write(shard, "old")}
@@ -157,7 +157,7 @@ def test_primary_reverted_to_its_time_as_a_replica_hands_over(deploy: Deploy) ->
     assert_kept(shard)
 
 
-@pytest.mark.full
+@pytest.mark.e2e_full
 @pytest.mark.parametrize("mode", MODES)
 def test_primary_without_persistence_hands_over(deploy: Deploy, mode: str) -> None:
     shard, _others = deploy(mode, {"appendonly": "no"})
@@ -167,7 +167,7 @@ def test_primary_without_persistence_hands_over(deploy: Deploy, mode: str) -> No
     assert_kept(shard)
 
 
-@pytest.mark.full
+@pytest.mark.e2e_full
 def test_handover_needs_no_majority(deploy: Deploy) -> None:
     shard, others = deploy("cluster", {"cluster-node-timeout": "2000"})
     primary = write(shard, "new")
@@ -179,7 +179,7 @@ def test_handover_needs_no_majority(deploy: Deploy) -> None:
     assert_kept(shard)
 
 
-@pytest.mark.full
+@pytest.mark.e2e_full
 @pytest.mark.parametrize("mode", MODES)
 def test_clean_restart_does_not_promote_a_replica_that_is_behind(deploy: Deploy, mode: str) -> None:
     shard, _others = deploy(mode)
@@ -194,7 +194,7 @@ def test_clean_restart_does_not_promote_a_replica_that_is_behind(deploy: Deploy,
     assert_kept(shard)
 
 
-@pytest.mark.full
+@pytest.mark.e2e_full
 @pytest.mark.parametrize("settings", [{}, NO_AOF, {"appendonly": "no"}], ids=["AOF", "RDB", "no persistence"])
 @pytest.mark.parametrize("mode", MODES)
 def test_cold_start_needs_no_operator(deploy: Deploy, mode: str, settings: dict[str, str]) -> None:
@@ -208,7 +208,7 @@ def test_cold_start_needs_no_operator(deploy: Deploy, mode: str, settings: dict[
     write(shard, "newer")
 
 
-@pytest.mark.full
+@pytest.mark.e2e_full
 @pytest.mark.parametrize("damage", [delete_data, delete_everything])
 def test_cold_start_waits_for_the_replica_of_an_empty_primary(deploy: Deploy, damage: Callable[[Unit], None]) -> None:
     shard, others = deploy("cluster", {"cluster-node-timeout": "2000"})
@@ -227,7 +227,7 @@ def test_cold_start_waits_for_the_replica_of_an_empty_primary(deploy: Deploy, da
     assert (replica.info()["role"], replica.call("DBSIZE")) == ("master", 1)
 
 
-@pytest.mark.full
+@pytest.mark.e2e_full
 def test_empty_primary_waits_until_the_operator_chooses_a_replica(deploy: Deploy) -> None:
     shard, _others = deploy("replication")
     primary = write(shard, "new")
@@ -241,7 +241,7 @@ def test_empty_primary_waits_until_the_operator_chooses_a_replica(deploy: Deploy
     assert_kept(shard)
 
 
-@pytest.mark.full
+@pytest.mark.e2e_full
 def test_sentinel_cannot_promote_a_replica_that_never_synchronized(deploy: Deploy) -> None:
     shard, _others = deploy("replication")
     primary, empty, other = shard
@@ -258,7 +258,7 @@ def test_sentinel_cannot_promote_a_replica_that_never_synchronized(deploy: Deplo
     assert_kept(shard)
 
 
-@pytest.mark.full
+@pytest.mark.e2e_full
 def test_forced_failover_rejects_an_empty_replica(deploy: Deploy) -> None:
     shard, _others = deploy("cluster")
     primary = write(shard, "new")

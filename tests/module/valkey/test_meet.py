@@ -9,8 +9,8 @@ from typing import Any
 
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import parse_nodes
-from run_module import fail_module, run_module
-from valkey_servers import PASSWORD, ValkeyServers, make_certificates, wait_for
+from support.servers.run_module import fail_module, run_module
+from support.servers.valkey_servers import PASSWORD, ValkeyServers, make_certificates, wait_for
 
 KEYS = 300
 

@@ -12,9 +12,9 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.host.config import for_version
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.valkey import RULES
-from run_module import fail_module, run_module, start
-from valkey_load import Load, cluster_client, fill, missing
-from valkey_servers import PASSWORD, ValkeyServers
+from support.servers.run_module import fail_module, run_module, start
+from support.servers.valkey_load import Load, cluster_client, fill, missing
+from support.servers.valkey_servers import PASSWORD, ValkeyServers
 
 STRINGS, HASHES = 20_000, 20
 # As the role sets it: a drained primary stays one.
@@ -42,7 +42,7 @@ def filled(servers: ValkeyServers) -> tuple[int, int, dict[str, object], int]:
 @pytest.mark.parametrize(
     ("version", "secure", "databases", "way"),
     [
-        pytest.param("8.1", False, 1, "keys", marks=pytest.mark.full),
+        pytest.param("8.1", False, 1, "keys", marks=pytest.mark.e2e_full),
         ("8.1", True, 1, "keys"),
         ("9.1", False, 1, "atomic"),
         ("9.1", True, 1, "atomic"),
@@ -114,7 +114,7 @@ def settle(servers: ValkeyServers, arguments: dict[str, object], data: tuple[int
     [("8.1", 1, "keys"), ("9.1", 4, "keys"), ("9.1", 1, "atomic")],
     ids=["8.1", "9.1 four databases", "9.1 atomic"],
 )
-@pytest.mark.full
+@pytest.mark.e2e_full
 def test_migration_resumes_after_being_killed_at_any_point(version: str, databases: int, way: str) -> None:
     """Kill a run at a random moment, let the next finish it; again and again on one cluster with data in all databases."""
     chance = random.Random(f"{version} {way}")
@@ -137,7 +137,7 @@ def test_migration_resumes_after_being_killed_at_any_point(version: str, databas
 
 
 @pytest.mark.parametrize("version", ["8.1", "9.1"])
-@pytest.mark.full
+@pytest.mark.e2e_full
 def test_what_a_killed_valkey_cli_left_is_finished(version: str) -> None:
     """The same of `valkey-cli --cluster rebalance`, with replicas that have the marks too."""
     chance = random.Random(version)

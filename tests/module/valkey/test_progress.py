@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.status.targets import single_query
-from run_module import run_module, start_play
-from valkey_servers import ValkeyServers, wait_for
+from support.servers.run_module import run_module, start_play
+from support.servers.valkey_servers import ValkeyServers, wait_for
 
 KEYS = 1_000_000
 # Slow enough for several lines on any machine.
@@ -21,7 +21,7 @@ LINE = re.compile(
 
 
 # host_status reports all work on this machine, so the test cannot run in parallel with others.
-@pytest.mark.full
+@pytest.mark.e2e_full
 def test_a_reshard_of_a_million_keys_says_how_far_it_is(tmp_path: Path) -> None:
     settings = {"maxmemory": "1gb", "enable-debug-command": "yes"}
     with ValkeyServers("8.1", 2, settings=settings) as servers:

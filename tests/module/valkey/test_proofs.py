@@ -7,10 +7,10 @@ import os
 import shutil
 
 import pytest
-from ports import free_ports
-from run_module import fail_module, run_module
-from valkey_load import fill, missing
-from valkey_servers import ValkeyServers, wait_for
+from support.servers.ports import free_ports
+from support.servers.run_module import fail_module, run_module
+from support.servers.valkey_load import fill, missing
+from support.servers.valkey_servers import ValkeyServers, wait_for
 
 SETTINGS = {"maxmemory": "0", "cluster-allow-replica-migration": "no"}
 PEER = bool(os.environ.get("HOLDFAST_PEER"))
@@ -31,7 +31,7 @@ POLLS = {
 # What the test itself and the servers among themselves do.
 OTHERS = {"config|resetstat", "replconf", "psync", "acl|whoami", "role"}
 
-pytestmark = pytest.mark.full
+pytestmark = pytest.mark.e2e_full
 
 
 def desired(servers: ValkeyServers, weights: list[float], **more: object) -> dict[str, object]:

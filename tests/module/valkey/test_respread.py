@@ -11,8 +11,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from run_module import ROOT, run_module
-from valkey_servers import PASSWORD, ValkeyServers, wait_for
+from support.servers.run_module import ROOT, run_module
+from support.servers.valkey_servers import PASSWORD, ValkeyServers, wait_for
 
 PROGRAM = ROOT / "roles" / "valkey" / "files" / "valkey_respread.py"
 HOSTS = ("node1", "node2", "node3")

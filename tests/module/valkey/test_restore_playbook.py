@@ -11,9 +11,9 @@ import sys
 from pathlib import Path
 
 import pytest
-import valkey_load
-from run_module import ROOT, fail_module, run_module
-from valkey_servers import PASSWORD, ValkeyServers
+from support.servers import valkey_load
+from support.servers.run_module import ROOT, fail_module, run_module
+from support.servers.valkey_servers import PASSWORD, ValkeyServers
 
 KEYS = 1500
 SECRETS = (
@@ -127,7 +127,7 @@ def test_the_playbook_refuses_restores_and_goes_back(tmp_path: Path) -> None:
         client.close()
 
 
-@pytest.mark.full
+@pytest.mark.e2e_full
 def test_repeated_request_does_not_resume_an_interrupted_restore_silently(tmp_path: Path) -> None:
     with ValkeyServers("8.1", 3, True, {"maxmemory": "0"}) as servers:
         run_module("valkey_cluster", {"nodes": servers.nodes(), "replicas": 0, **servers.login})

@@ -8,10 +8,10 @@ import re
 from pathlib import Path
 
 import pytest
-from run_module import run_module, start_play
-from valkey_servers import ValkeyServers
+from support.servers.run_module import run_module, start_play
+from support.servers.valkey_servers import ValkeyServers
 
-pytestmark = pytest.mark.full
+pytestmark = pytest.mark.e2e_full
 
 # Five million keys of 1,000 bytes are 5 GB, and the test needs three times that much memory.
 KEYS = int(os.environ.get("HOLDFAST_SLOW_KEYS", "5000000"))

@@ -7,11 +7,11 @@ import re
 from collections.abc import Iterator
 
 import pytest
-from run_module import fail_module, run_module
-from valkey_load import Load, fill, missing
-from valkey_servers import ValkeyServers
+from support.servers.run_module import fail_module, run_module
+from support.servers.valkey_load import Load, fill, missing
+from support.servers.valkey_servers import ValkeyServers
 
-pytestmark = pytest.mark.core
+pytestmark = pytest.mark.test
 
 STRINGS, HASHES = 6_000, 5
 # A drained primary stays one, as the role sets it.

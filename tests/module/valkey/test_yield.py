@@ -9,8 +9,8 @@ import sys
 from collections.abc import Iterator
 
 import pytest
-from run_module import ROOT, run_module
-from valkey_servers import ValkeyServers, wait_for
+from support.servers.run_module import ROOT, run_module
+from support.servers.valkey_servers import ValkeyServers, wait_for
 
 PROGRAM = ROOT / "roles" / "valkey" / "files" / "valkey_yield.py"
 SETTINGS = {"appendonly": "yes", "cluster-node-timeout": "3000", "repl-diskless-sync-delay": "0"}

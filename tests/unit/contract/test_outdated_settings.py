@@ -10,7 +10,7 @@ import sys
 from pathlib import Path
 
 from ansible_collections.holdfast.persistence.plugins.action._contract import find_outdated_settings
-from plans import GROUPS, ROOT
+from support.plans import GROUPS, ROOT
 
 
 def test_outdated_settings_are_reported_together(tmp_path: Path) -> None:

@@ -5,10 +5,10 @@ from __future__ import annotations
 
 from pathlib import Path
 
-import documented
 import pytest
 import yaml
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.contract import model, names, values
+from support import documented
 
 ROOT = Path(__file__).resolve().parents[3]
 CONTRACTS = {

@@ -9,11 +9,11 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-import rooms
 import yaml
 from ansible_collections.holdfast.persistence.plugins.module_utils.monitoring.rules import ELSEWHERE, RULES
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.validation import RULE_NAMES
-from faults.catalogue import FAULTS
+from support import rooms
+from support.faults.catalogue import FAULTS
 
 ROOT = Path(__file__).resolve().parents[3]
 ROLES = sorted(path.parts[-3] for path in ROOT.glob("roles/*/meta/argument_specs.yml"))
@@ -88,7 +88,7 @@ def test_the_map_of_the_code_is_true() -> None:
     text = (ROOT / "docs/development.md").read_text(encoding="utf-8")
     rows = re.findall(r"^\| `[\w/]+/` \|.*$", text, re.MULTILINE)
     shared = [row for row in rows if re.match(r"\| `plugins/(module|plugin)_utils/", row)]
-    # `python tests/rooms.py` prints them.
+    # `PYTHONPATH=tests python -m support.rooms` prints them.
     assert shared == rooms.room_table(rooms.sources())
     roles = [row for row in rows if row.startswith("| `roles/")]
     assert roles == [f"| `roles/{role}/` | {short_description(role)} |" for role in ROLES]

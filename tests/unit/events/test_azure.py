@@ -12,9 +12,9 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.events import
 from ansible_collections.holdfast.persistence.plugins.module_utils.events.azure import Blob, Proof, Read, Survey
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 from ansible_collections.holdfast.persistence.plugins.modules import _akka_azure_migrate as akka_azure_migrate
-from azure_journal import SETS, Recorded, entities
 from hypothesis import given
 from hypothesis import strategies as st
+from support.servers.azure_journal import SETS, Recorded, entities
 
 IDS = st.text(st.characters(exclude_categories=["Cs"], exclude_characters="\x00"), min_size=1)
 

@@ -4,20 +4,20 @@
 from __future__ import annotations
 
 import pytest
-from faults.breakage import Wound, both
-from faults.lab import Lab, LabError
+from support.faults.breakage import Wound, both
+from support.faults.targets import FaultTargets, LabError
 
 
 def test_first_fault_is_reverted_if_the_second_has_no_target(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(Lab, "__init__", lambda self: None)
+    monkeypatch.setattr(FaultTargets, "__init__", lambda self: None)
     healed: list[str] = []
 
-    def first(_lab: Lab) -> Wound:
+    def first(_lab: FaultTargets) -> Wound:
         return Wound("node1", lambda: "", lambda: healed.append("node1"))
 
-    def second(_lab: Lab) -> Wound:
+    def second(_lab: FaultTargets) -> Wound:
         raise LabError("nobody leads etcd")
 
     with pytest.raises(LabError, match="nobody leads"):
-        both(first, second)(Lab())
+        both(first, second)(FaultTargets())
     assert healed == ["node1"]

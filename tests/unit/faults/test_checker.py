@@ -6,10 +6,10 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-from faults import checker
-from faults.history import Operation, Outcome, Probe
 from hypothesis import given
 from hypothesis import strategies as st
+from support.faults import checker
+from support.faults.history import Operation, Outcome, Probe
 
 OK, NO, OPEN = Outcome.ACKNOWLEDGED, Outcome.FAILED, Outcome.UNKNOWN
 outcomes = st.sampled_from([OK, NO, OPEN])

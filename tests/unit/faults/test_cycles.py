@@ -6,10 +6,10 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-from faults import cycles
-from faults.history import Operation, Outcome
 from hypothesis import given
 from hypothesis import strategies as st
+from support.faults import cycles
+from support.faults.history import Operation, Outcome
 
 OK, NO, OPEN = Outcome.ACKNOWLEDGED, Outcome.FAILED, Outcome.UNKNOWN
 KEYS = "xyz"

@@ -6,8 +6,8 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from faults import health
-from faults.health import Instance, Look
+from support.faults import health
+from support.faults.health import Instance, Look
 
 VIP = "198.18.5.100"
 SAID = """etcd ok

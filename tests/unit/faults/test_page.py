@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from faults import page
+from support.faults import page
 
 RUN = {
     "fault": "postmaster killed",

@@ -5,10 +5,10 @@ from __future__ import annotations
 
 from xml.etree import ElementTree
 
-from faults import report
-from faults.catalogue import FAULTS
-from faults.checker import Outage, Violation
-from faults.history import Event, Probe
+from support.faults import report
+from support.faults.catalogue import FAULTS
+from support.faults.checker import Outage, Violation
+from support.faults.history import Event, Probe
 
 TRIAL = report.Trial("postmaster killed", "node1", 10.0, 15.0, 21.5, {"pool": 3.25}, 4, states={"25006": 3, "none": 1})
 

@@ -5,13 +5,13 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from faults import report, schedule
-from faults.catalogue import FAULTS
-from faults.checker import Violation
-from faults.report import Trial
-from faults.schedule import Step
 from hypothesis import given
 from hypothesis import strategies as st
+from support.faults import report, schedule
+from support.faults.catalogue import FAULTS
+from support.faults.checker import Violation
+from support.faults.report import Trial
+from support.faults.schedule import Step
 
 NAMES = [fault.name for fault in FAULTS if fault.chance]
 

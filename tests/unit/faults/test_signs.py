@@ -4,9 +4,9 @@
 from __future__ import annotations
 
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.monitoring.alerts import Timing, alerts
-from faults.alerts import PAGE, read
-from faults.catalogue import FAULTS
-from faults.signs import REPRESENTATIVE, SIGNS, Seen, page, problems
+from support.faults.alerts import PAGE, read
+from support.faults.catalogue import FAULTS
+from support.faults.signs import REPRESENTATIVE, SIGNS, Seen, page, problems
 
 SEVERITIES = {alert.name: alert.severity for alert in alerts(Timing(40, 65, 5, 1))}
 

@@ -7,9 +7,9 @@ import math
 from dataclasses import replace
 
 import pytest
-from faults import trials
-from faults.history import History, Operation, Outcome, Probe
-from faults.report import Trial
+from support.faults import trials
+from support.faults.history import History, Operation, Outcome, Probe
+from support.faults.report import Trial
 
 
 @pytest.mark.parametrize(

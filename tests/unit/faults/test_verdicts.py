@@ -5,10 +5,10 @@ from __future__ import annotations
 
 import math
 
-from faults import verdicts
-from faults.catalogue import FAULTS
-from faults.history import Event, History, Operation, Outcome, Probe
-from faults.postgresql import ACCOUNTS, BALANCE, Final
+from support.faults import verdicts
+from support.faults.catalogue import FAULTS
+from support.faults.history import Event, History, Operation, Outcome, Probe
+from support.faults.postgresql import ACCOUNTS, BALANCE, Final
 
 FREEZES = next(fault.name for fault in FAULTS if fault.freezes)
 HARMLESS = next(fault.name for fault in FAULTS if not fault.freezes)

@@ -18,7 +18,7 @@ from ansible_collections.holdfast.persistence.plugins.plugin_utils.grammar.match
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.plan import SENSITIVE
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from random_inventory import FRAGMENTS, list_places
+from support.random_inventory import FRAGMENTS, list_places
 
 ROOT = Path(__file__).resolve().parents[3]
 

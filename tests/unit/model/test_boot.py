@@ -9,7 +9,7 @@ from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.boot im
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.cluster import Facts
 from hypothesis import given
 from hypothesis import strategies as st
-from plans import plan
+from support.plans import plan
 
 PATHS = st.lists(st.sampled_from(["/srv", "/srv2", "/data"]), min_size=1, max_size=3).map("".join)
 

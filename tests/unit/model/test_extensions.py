@@ -6,7 +6,7 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-from plans import plan
+from support.plans import plan
 
 DATABASES = [{"name": "shop", "extensions": ["vector", "pg_cron", "pgaudit", "pg_stat_statements"]}]
 GIVEN = {"shared_preload_libraries": "$libdir/pgaudit, auto_explain"}

@@ -7,14 +7,14 @@ import json
 import re
 from typing import Any
 
-import plans
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import definitions
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.cluster import Facts
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from plans import HOSTS, ROOT, plan
+from support import plans
+from support.plans import HOSTS, ROOT, plan
 
 SECRET = "secret-canary"
 EVERYTHING = dict.fromkeys(("etcd", "postgresql", "balancer", "valkey", "backup", "monitoring"), HOSTS[:2])

@@ -13,7 +13,7 @@ from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.tuning 
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.outdated import OutdatedError
 from hypothesis import given
 from hypothesis import strategies as st
-from plans import plan
+from support.plans import plan
 
 MACHINES = st.builds(
     Machine, st.integers(2048, 1 << 20), st.integers(2, 128), st.integers(20, 2000), st.integers(2048, 1 << 26)

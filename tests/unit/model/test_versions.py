@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import pytest
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.cluster import Facts
-from plans import GROUPS, plan
+from support.plans import GROUPS, plan
 
 
 @pytest.mark.parametrize("release", ["bookworm", "trixie", "noble", "resolute"])

@@ -6,8 +6,8 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
-import plans
 import yaml
+from support import plans
 
 ROOT = Path(__file__).resolve().parents[3]
 TASKS = ROOT / "roles/monitoring/tasks/export.yml"

@@ -21,7 +21,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.st
 from ansible_collections.holdfast.persistence.plugins.module_utils.progress.work import Work
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import parse_info, parse_nodes
 from ansible_collections.holdfast.persistence.plugins.modules import _run_lock as run_lock
-from plans import plan
+from support.plans import plan
 
 ROOT = Path(__file__).resolve().parents[3]
 MEMBERS = [

@@ -7,11 +7,11 @@ import ast
 import re
 
 import pytest
-import rooms
 from ansible_collections.holdfast.persistence.plugins.module_utils.findings import Finding
 from ansible_collections.holdfast.persistence.plugins.module_utils.monitoring import rules
 from ansible_collections.holdfast.persistence.plugins.module_utils.monitoring.plain import line_of
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.replication import REMEDIES
+from support import rooms
 
 # Rules whose names the code puts together.
 MADE = {

@@ -9,7 +9,7 @@ from pathlib import Path
 import yaml
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.rest import login_of
 from ansible_collections.holdfast.persistence.plugins.modules._patroni_data_directory import digest
-from plans import PASSWORDS, probe, render_into
+from support.plans import PASSWORDS, probe, render_into
 
 
 def test_member_presents_and_requires_credentials(tmp_path: Path) -> None:

@@ -16,7 +16,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.ca
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.repository import Backup
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.timelines import SEGMENT_BYTES, Fork
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from harness.restore_model import RETENTION_FULL
+from support.restore_model import RETENTION_FULL
 
 SYSTEM = 7
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import configparser
 
-import plans
+from support import plans
 
 
 def test_commands_that_resolve_paths_locally_get_the_path_on_the_backup_host() -> None:

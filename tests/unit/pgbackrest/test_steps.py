@@ -12,7 +12,7 @@ import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import steps
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.steps import Host, State
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
-from harness import restore_model
+from support import restore_model
 
 from .simulator import Simulator
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 from jinja2 import Template
-from plans import ADDRESSES, plan
+from support.plans import ADDRESSES, plan
 
 from .play_files import IMPORT_PLAYBOOK, PLAYBOOKS, Task, content, tasks_in_order
 

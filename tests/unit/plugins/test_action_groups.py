@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 import yaml
-from plans import plan
+from support.plans import plan
 
 ROOT = Path(__file__).resolve().parents[3]
 GROUPS = yaml.safe_load((ROOT / "meta/runtime.yml").read_text())["action_groups"]

@@ -9,7 +9,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from harness import BIN, ROOT, playbook
+from support import BIN, ROOT, playbook
 
 PLAY = r"""
 - name: Skipped play

@@ -12,7 +12,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.re
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.state import PatroniView, Server, Slot
 from hypothesis import given
 from hypothesis import strategies as st
-from plans import plan
+from support.plans import plan
 
 LSN = 1 << 30
 SLOT = Slot("feed", "logical", True, LSN, "reserved", LSN)

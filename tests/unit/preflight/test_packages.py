@@ -10,7 +10,7 @@ from ansible.vars.hostvars import HostVars
 from ansible.vars.manager import VariableManager
 from ansible_collections.holdfast.persistence.plugins.action._host_probe import wanted_packages
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.variables import of_inventory_host
-from plans import probe
+from support.plans import probe
 
 INVENTORY = """
 all:

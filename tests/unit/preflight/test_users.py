@@ -8,7 +8,7 @@ import re
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils import own_users
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import patroni, valkey
-from plans import plan
+from support.plans import plan
 
 RULE = "postgresql_user_reserved"
 

@@ -16,7 +16,7 @@ import pytest
 import yaml
 from ansible_collections.holdfast.persistence.plugins.module_utils.programs import layout
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.programs import collection
-from plans import plan
+from support.plans import plan
 
 ROOT = Path(__file__).resolve().parents[3]
 SOURCES = {path.stem.replace("_", "-"): path for path in sorted(ROOT.glob("roles/*/files/*.py"))}

@@ -6,7 +6,7 @@ from __future__ import annotations
 import re
 
 import pytest
-from plans import ADDRESSES, ROOT, play, render
+from support.plans import ADDRESSES, ROOT, play, render
 
 TIER = {"db1", "db2", "cache1", "backup1"}
 

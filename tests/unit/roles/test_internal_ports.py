@@ -9,7 +9,7 @@ import pytest
 from ansible_collections.holdfast.persistence.plugins.modules._host_probe import managed
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.cluster import Facts
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.machine import MARKERS
-from plans import plan, render_into
+from support.plans import plan, render_into
 
 HOSTS = ["db1", "db2", "cache1", "backup1"]
 BARE = Facts("trixie")

@@ -7,7 +7,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from plans import ADDRESSES, ROOT, play, render
+from support.plans import ADDRESSES, ROOT, play, render
 
 
 @pytest.mark.parametrize("name", ["", "peers.example.net"])

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.status.reading import UNSEEN
-from plans import plan
+from support.plans import plan
 
 ROOT = Path(__file__).resolve().parents[3]
 POLICY = ROOT / "roles/host/templates/policy-rc.d.j2"

@@ -6,7 +6,7 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
-from plans import PASSWORDS, ROOT, render
+from support.plans import PASSWORDS, ROOT, render
 
 FOLDERS = ("roles", "playbooks", "inventories", "molecule")
 

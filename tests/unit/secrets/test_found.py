@@ -7,12 +7,12 @@ import json
 import re
 from pathlib import Path
 
-import plans
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.scram import verifier
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import plan
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.secrets.found import is_same, secrets
+from support import plans
 
 FILES = {
     "/etc/patroni/config.yml": """

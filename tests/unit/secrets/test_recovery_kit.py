@@ -11,7 +11,7 @@ import pytest
 from ansible_collections.holdfast.persistence.plugins.action import _recovery_kit as action
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import recovery_kit
-from harness import BIN
+from support import BIN
 
 PASSPHRASE = "the passphrase of a test kit"
 S3 = {"name": "s3", "type": "s3", "bucket": "backups", "key_secret": "secret one"}

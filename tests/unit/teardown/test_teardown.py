@@ -16,7 +16,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.teardown impo
 )
 from hypothesis import given
 from hypothesis import strategies as st
-from run_module import ModuleFailedError, run_module
+from support.servers.run_module import ModuleFailedError, run_module
 
 NAMES = st.text("abc", min_size=1, max_size=3)
 PATHS = st.lists(NAMES, min_size=1, max_size=4).map(lambda names: "/srv/" + "/".join(names))

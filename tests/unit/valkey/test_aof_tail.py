@@ -8,7 +8,7 @@ import runpy
 from pathlib import Path
 
 import pytest
-from harness import ROOT
+from support import ROOT
 
 trim_zeros = runpy.run_path(str(ROOT / "roles/valkey/files/valkey_yield.py"))["trim_zeros"]
 

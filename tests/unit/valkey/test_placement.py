@@ -15,9 +15,9 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.placem
     survivable,
 )
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.primaries import requested
-from growth import growth
 from hypothesis import assume, example, given, settings
 from hypothesis import strategies as st
+from support.growth import growth
 
 
 def grid(hosts: int, instances: int, zones: int = 0) -> list[Seat]:

@@ -13,7 +13,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connec
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.ranges import SlotRange
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.shape import Declared, Plan, Planner, State
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import Server, View, parse_nodes
-from growth import growth
+from support.growth import growth
 
 SERVER = Server(version=(8, 1, 1), run_id="r", role="primary", offset=100)
 

@@ -11,9 +11,9 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.refusal impor
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import ranges, slots
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.ranges import SLOT_COUNT, Ranges
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.slots import DesiredState, SlotPlan
-from growth import growth
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from support.growth import growth
 
 NAMES = [f"n{index}" for index in range(12)]
 

@@ -1,0 +1,14 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Test helpers: the lab and its snapshots, servers on loopback, fault injection, and test selection. See docs/testing.md."""
+
+from __future__ import annotations
+
+import sys
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+BIN = Path(sys.executable).parent
+INVENTORY = ROOT / "inventories/lab"
+# Inventories that end-to-end tests use instead of the lab's, or in addition to it.
+INVENTORIES = ROOT / "tests/e2e/inventories"
+TLS = "/etc/ssl/holdfast"

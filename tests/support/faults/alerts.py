@@ -1,0 +1,138 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Inject faults into a monitored lab and check which alerts are delivered.
+
+Each fault lasts until the webhook receives its alert. Results are written to results/alerts.json and docs/benchmarks/alerts.md.
+Late alerts and unexpected critical alerts count as failures. Run by tests/e2e/test_alerts.py.
+"""
+
+from __future__ import annotations
+
+import json
+import socket
+import time
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import asdict
+
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.monitoring.alerts import SCOPES
+
+from support import ROOT
+from support.faults import signs
+from support.faults.catalogue import Fault
+from support.faults.operations import finish
+from support.faults.signs import SIGNS, Seen
+from support.faults.targets import FaultTargets, LabError, await_true
+from support.faults.trials import RECOVERY_LIMIT
+from support.faults.watch import FOR_PEOPLE, Labels, Prometheus, webhook
+
+RESULTS = ROOT / "tests/support/faults/results/alerts.json"
+PAGE = ROOT / "docs/benchmarks/alerts.md"
+# Alertmanager's group_interval and group_wait, plus a margin.
+DELIVERY = 150
+# Longer than the alert suppression window after a playbook run.
+CALM = 480
+
+
+def read() -> dict[str, Seen]:
+    """Return the results of earlier runs, keyed by fault."""
+    found = json.loads(RESULTS.read_text(encoding="utf-8")) if RESULTS.exists() else {}
+    return {fault: Seen(**seen) for fault, seen in found.items()}
+
+
+def write(results: dict[str, Seen]) -> None:
+    """Save the results and regenerate the benchmark page."""
+    data = {fault: asdict(results[fault]) for fault in SIGNS if fault in results}
+    RESULTS.write_text(json.dumps(data, indent=1) + "\n", encoding="utf-8")
+    PAGE.write_text(signs.page(results), encoding="utf-8")
+
+
+def seconds_until(condition: Callable[[], bool], since: float, limit: float) -> int | None:
+    """Wait for a condition and return the seconds elapsed from `since`, or None on timeout."""
+    while not condition():
+        if time.monotonic() - since > limit:
+            return None
+        time.sleep(1)
+    return round(time.monotonic() - since)
+
+
+class Watched:
+    """A monitored lab, with its Prometheus server and the alerts received by its webhook."""
+
+    def __init__(self, lab: FaultTargets, prometheus: Prometheus, received: list[Labels]) -> None:
+        self._lab, self._prometheus, self._received = lab, prometheus, received
+        self._rules = prometheus.rules()
+
+    def in_turn(self, faults: Sequence[Fault]) -> Iterator[Fault]:
+        """Yield each fault as soon as its alert is neither active nor suppressed."""
+        left = list(faults)
+        while left:
+            yield left.pop(left.index(self._next(left)))
+
+    def _next(self, left: Sequence[Fault]) -> Fault:
+        deadline = time.monotonic() + CALM
+        while True:
+            active = self._prometheus.series(f"ALERTS{{{FOR_PEOPLE}}}")
+            calm = not any(one["severity"] == "critical" and one["alertstate"] == "firing" for one in active)
+            ready = [fault for fault in left if calm and self._is_news(SIGNS[fault.name], active)]
+            if ready and ready[0].crowding and self._lab.sickness():
+                ready = [fault for fault in ready if not fault.crowding]
+            if ready:
+                return ready[0]
+            if time.monotonic() > deadline:
+                raise LabError(f"no fault can begin after {CALM} s: {active or self._lab.sickness()}")
+            time.sleep(3)
+
+    def _is_news(self, sign: signs.Sign, active: list[Labels]) -> bool:
+        if not sign.alert:
+            return True
+        scopes = SCOPES.get(sign.alert, ())
+        return not sign.is_in(active) and not any(self._prometheus.series(scope.start) for scope in scopes)
+
+    def attempt(self, fault: Fault) -> Seen:
+        """Inject the fault, wait for its alert, revert the fault, and wait for recovery. Raises LabError."""
+        sign, seen = SIGNS[fault.name], Seen(time.strftime("%Y-%m-%d"))
+        wound = fault.strike(self._lab)
+        struck = wound.begun or time.monotonic()
+        try:
+            self._knock()
+            await_true(wound.happened, 20)
+            if sign.alert:
+                seen.bound = self._rules[sign.alert]["duration"] + signs.SEEN
+                self._await_alert(sign, seen, struck)
+            else:
+                # No alert is expected, so there is nothing to poll for.
+                time.sleep(signs.SEEN)
+        finally:
+            wound.heal()
+        await_true(lambda: self._lab.sickness(spread=False), RECOVERY_LIMIT, pause=3)
+        seen.others = {one["alertname"]: one["severity"] for one in self._prometheus.begun(struck)}
+        seen.others.pop(sign.alert, None)
+        return seen
+
+    def _knock(self) -> None:
+        """Send a packet from the client network, because a partition is confirmed by counting dropped packets."""
+        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as client:
+            client.sendto(b"", (self._lab.environment["PGHOST"], int(self._lab.environment["PGPORT"])))
+
+    def _await_alert(self, sign: signs.Sign, seen: Seen, struck: float) -> None:
+        seen.fired = seconds_until(lambda: sign.is_in(self._prometheus.firing()), struck, seen.bound)
+        if seen.fired is not None:
+            seen.received = seconds_until(lambda: sign.is_in(self._received), struck, seen.fired + DELIVERY)
+
+
+def run(lab: FaultTargets, faults: Sequence[Fault]) -> int:
+    """Inject the faults, record their alerts, and return the number of problems. Leaves the webhook configured. Raises LabError."""
+    prometheus, problems = Prometheus(lab), 0
+    with webhook(lab.clients) as (url, received):
+        finish("site", "--tags", "monitoring", "--extra-vars", json.dumps({"monitoring_webhooks": [url]}))
+        # A short run can end before it is scraped, and its restarts would then suppress the alert of a fault that has already begun.
+        scraped = "max_over_time(holdfast_operation_running[30s])"
+        await_true(lambda: "" if prometheus.series(scraped) else "Prometheus has not recorded site.yml", 90, pause=1)
+        watched = Watched(lab, prometheus, received)
+        for fault in watched.in_turn(faults):
+            received.clear()
+            seen = watched.attempt(fault)
+            write({**read(), fault.name: seen})
+            found = signs.problems(fault.name, seen)
+            print(time.strftime("%T"), signs.row(fault.name, seen), *found, flush=True)
+            problems += len(found)
+    return problems

@@ -1,0 +1,436 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Inject, confirm and revert real host faults: signals, host failures, network partitions and full disks."""
+
+from __future__ import annotations
+
+import itertools
+import re
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from support.disks import power_off, power_on
+from support.faults.targets import FaultTargets, LabError, Machine, await_true, run
+
+CHAIN = "holdfast-faults"
+NUMBERS = itertools.count(1)
+ETCD_PORTS = "2379,2380"
+ASIDE = "/run/holdfast-faults"
+FAKED = "/run/holdfast-clock"
+# The units that run with a fake clock. PostgreSQL inherits it from Patroni.
+CLOCKED = ("patroni", "patroni-guard")
+
+
+@dataclass(frozen=True)
+class Wound:
+    """An injected fault.
+
+    target: the location of the fault.
+    happened: returns an empty string once the fault has taken effect.
+    heal: reverts the fault.
+    begun: the injection time for faults that need preparation, or 0 for immediate faults.
+    """
+
+    target: str
+    happened: Callable[[], str]
+    heal: Callable[[], None]
+    begun: float = 0.0
+
+
+def nothing() -> None:
+    """Do nothing, because the failed component must recover automatically."""
+
+
+# Processes
+
+
+def _kill(machine: Machine, process: int, what: str, signal: str = "KILL") -> Wound:
+    if not process:
+        raise LabError(f"{what} does not run on {machine.name}")
+    started = _start_of(machine, process)
+    machine.shell(f"kill -{signal} {process}")
+
+    def happened() -> str:
+        if signal == "STOP":
+            state = machine.answers(f"cut -d' ' -f3 /proc/{process}/stat")
+            return "" if state == "T" else f"{what} is in state {state}"
+        return f"{what} still runs" if _start_of(machine, process) == started else ""
+
+    def heal() -> None:
+        if signal == "STOP" and _start_of(machine, process) == started:
+            # The guard may have just killed the process.
+            machine.shell(f"kill -CONT {process} || ! kill -0 {process}")
+
+    return Wound(machine.name, happened, heal)
+
+
+def _start_of(machine: Machine, process: int) -> str:
+    """Return a process's start time, which is used to detect PID reuse."""
+    return machine.answers(f"cut -d' ' -f22 /proc/{process}/stat")
+
+
+def postmaster(signal: str) -> Callable[[FaultTargets], Wound]:
+    """Signal the primary's postmaster."""
+
+    def strike(lab: FaultTargets) -> Wound:
+        machine = lab.primary()
+        return _kill(machine, machine.postmaster(), "the postmaster", signal)
+
+    return strike
+
+
+def replica_postmaster(signal: str) -> Callable[[FaultTargets], Wound]:
+    """Signal a replica's postmaster."""
+
+    def strike(lab: FaultTargets) -> Wound:
+        machine = lab.replica()
+        return _kill(machine, machine.postmaster(), "the replica's postmaster", signal)
+
+    return strike
+
+
+def service(unit: str, where: Callable[[FaultTargets], Machine], signal: str) -> Callable[[FaultTargets], Wound]:
+    """Signal the main process of a unit."""
+
+    def strike(lab: FaultTargets) -> Wound:
+        machine = where(lab)
+        return _kill(machine, machine.main_process(unit), unit, signal)
+
+    return strike
+
+
+def valkey_server(role: str, signal: str) -> Callable[[FaultTargets], Wound]:
+    """Signal a Valkey server that has the given role."""
+
+    def strike(lab: FaultTargets) -> Wound:
+        machine, port = lab.valkey_role(role)
+        unit = f"valkey-server@{port}"
+        return _kill(machine, machine.main_process(unit), unit, signal)
+
+    return strike
+
+
+def valkey_gone(lab: FaultTargets) -> Wound:
+    """Kill a Valkey primary and keep it down: its replica has to take over."""
+    machine, port = lab.valkey_role("master")
+    unit = f"valkey-server@{port}"
+    machine.shell(f"systemctl kill --signal KILL {unit}; systemctl stop {unit}")
+    begun = time.monotonic()
+
+    def happened() -> str:
+        return "" if machine.answers(f"systemctl is-active {unit}") != "active" else f"{unit} runs"
+
+    return Wound(machine.name, happened, lambda: _start(machine, unit), begun)
+
+
+def _start(machine: Machine, unit: str) -> None:
+    machine.shell(f"systemctl start --no-block {unit}")
+
+
+def balancer(lab: FaultTargets) -> Machine:
+    """Return the host that holds the virtual IP."""
+    machine = lab.balancer()
+    if machine is None:
+        raise LabError("no host holds the virtual IP")
+    return machine
+
+
+# Hosts
+
+
+def host(action: str, where: Callable[[FaultTargets], Machine]) -> Callable[[FaultTargets], Wound]:
+    """Kill (power loss) or pause a host."""
+    state, back = {"kill": ("exited", "start"), "pause": ("paused", "unpause")}[action]
+
+    def strike(lab: FaultTargets) -> Wound:
+        machine = where(lab)
+        if action == "kill":
+            power_off(lab.name, [machine.name])
+        else:
+            run("docker", action, machine.container)
+
+        def happened() -> str:
+            return "" if machine.state == state else f"{machine.name} is {machine.state}"
+
+        return Wound(machine.name, happened, lambda: _bring(machine, back))
+
+    return strike
+
+
+def _bring(machine: Machine, back: str) -> None:
+    if machine.state != "running":
+        run("docker", back, machine.container)
+
+
+# Networks
+
+
+def _rules(machine: Machine, rules: list[str]) -> Wound:
+    """Insert DROP rules ahead of the host's firewall rules, in chains dedicated to this fault."""
+    chains = {side: f"{CHAIN}-{next(NUMBERS)}" for side in ("INPUT", "OUTPUT")}
+    for side, chain in chains.items():
+        machine.network("iptables", "-N", chain)
+        machine.network("iptables", "-I", side, "-j", chain)
+    for rule in rules:
+        side, rest = rule.split(" ", 1)
+        machine.network("iptables", "-A", chains[side], *rest.split(), "-j", "DROP")
+
+    def happened() -> str:
+        counted = "".join(machine.network("iptables", "-nvxL", chain) for chain in chains.values())
+        dropped = [int(count) for count in re.findall(r"^\s*(\d+)\s+\d+ DROP", counted, re.MULTILINE)]
+        return "" if any(dropped) else f"no packet of {machine.name} was dropped"
+
+    def heal() -> None:
+        if machine.state != "running":
+            return
+        for side, chain in chains.items():
+            # The chains are gone if the host has rebooted.
+            if chain in machine.network("iptables", "-S", side).split():
+                machine.network("iptables", "-D", side, "-j", chain)
+                machine.network("iptables", "-F", chain)
+                machine.network("iptables", "-X", chain)
+
+    return Wound(machine.name, happened, heal)
+
+
+def _peers(lab: FaultTargets, machine: Machine) -> list[str]:
+    return [other.address for other in lab.others(machine)]
+
+
+def cut_off(where: Callable[[FaultTargets], Machine]) -> Callable[[FaultTargets], Wound]:
+    """Drop all of a host's incoming and outgoing traffic."""
+    return lambda lab: _rules(where(lab), ["INPUT -i eth0", "OUTPUT -o eth0"])
+
+
+def half_cut(lab: FaultTargets, where: Callable[[FaultTargets], Machine] = FaultTargets.primary) -> Wound:
+    """Partition a host (by default, the primary) from its peers, leaving it reachable by clients."""
+    machine = where(lab)
+    rules = [f"INPUT -s {a}" for a in _peers(lab, machine)] + [f"OUTPUT -d {a}" for a in _peers(lab, machine)]
+    return _rules(machine, rules)
+
+
+def one_way(side: str) -> Callable[[FaultTargets], Wound]:
+    """Drop the primary's incoming (INPUT) or outgoing (OUTPUT) peer traffic."""
+
+    def strike(lab: FaultTargets) -> Wound:
+        machine = lab.primary()
+        letter = "s" if side == "INPUT" else "d"
+        return _rules(machine, [f"{side} -{letter} {address}" for address in _peers(lab, machine)])
+
+    return strike
+
+
+def from_etcd(lab: FaultTargets) -> Wound:
+    """Block etcd client and peer traffic between the primary's host and the other hosts."""
+    machine = lab.primary()
+    rules = []
+    for address in _peers(lab, machine):
+        for ports in ("--dports", "--sports"):
+            rules.append(f"OUTPUT -d {address} -p tcp -m multiport {ports} {ETCD_PORTS}")
+            rules.append(f"INPUT -s {address} -p tcp -m multiport {ports} {ETCD_PORTS}")
+    return _rules(machine, rules)
+
+
+def from_clients(lab: FaultTargets) -> Wound:
+    """Partition the load balancer that holds the virtual IP from the clients."""
+    machine = balancer(lab)
+    return _rules(machine, [f"INPUT -s {lab.clients}", f"OUTPUT -d {lab.clients}"])
+
+
+def lossy(lab: FaultTargets) -> Wound:
+    """Drop one packet in five between the primary's host and the others."""
+    machine = lab.primary()
+    chance = "-m statistic --mode random --probability 0.2"
+    return _rules(machine, [f"OUTPUT -d {address} {chance}" for address in _peers(lab, machine)])
+
+
+def slow(lab: FaultTargets) -> Wound:
+    """Limit outgoing bandwidth on the primary's host to 1 Mbit/s."""
+    machine = lab.primary()
+    machine.network(
+        "tc", "qdisc", "add", "dev", "eth0", "root", "tbf", "rate", "1mbit", "burst", "32kbit", "latency", "400ms"
+    )
+
+    def happened() -> str:
+        return "" if "tbf" in machine.network("tc", "qdisc", "show", "dev", "eth0") else "no queue is set"
+
+    def heal() -> None:
+        if machine.state == "running" and not happened():
+            machine.network("tc", "qdisc", "del", "dev", "eth0", "root")
+
+    return Wound(machine.name, happened, heal)
+
+
+# etcd
+
+
+def etcd_quorum(lab: FaultTargets) -> Wound:
+    """Kill two of three etcd members and keep them down."""
+    machines = list(lab.machines.values())[:2]
+    for machine in machines:
+        machine.shell("systemctl kill --signal KILL etcd; systemctl stop etcd")
+
+    def happened() -> str:
+        return ", ".join(m.name for m in machines if m.answers("systemctl is-active etcd") == "active")
+
+    def heal() -> None:
+        for machine in machines:
+            _start(machine, "etcd")
+
+    return Wound(" and ".join(machine.name for machine in machines), happened, heal)
+
+
+# Disks. To simulate a full disk, a directory is moved to a small tmpfs, which is then filled.
+
+
+def _small(machine: Machine, unit: str, directory: str, size: str) -> None:
+    """Mount a small tmpfs copy over a directory. The unit is restarted even on failure."""
+    machine.shell(
+        f"trap '! mountpoint -q {ASIDE} || umount {ASIDE}; systemctl start --no-block {unit}' EXIT;"
+        f" systemctl stop {unit}; d=$(readlink -f {directory});"
+        f' mkdir -p {ASIDE}; mount -t tmpfs -o size={size} tmpfs {ASIDE}; cp -a "$d/." {ASIDE}/;'
+        f' chown --reference="$d" {ASIDE}; chmod --reference="$d" {ASIDE}; mount --bind {ASIDE} "$d"; umount {ASIDE}',
+        timeout=120,
+    )
+
+
+def _whole(machine: Machine, unit: str, directory: str) -> None:
+    """Unmount the tmpfs and copy its contents back to the underlying directory, via a staging directory."""
+    machine.shell(
+        f"d=$(readlink -f {directory}); mountpoint -q \"$d\" || exit 0; trap 'systemctl start --no-block {unit}' EXIT;"
+        f' rm -f "$d/filler"; systemctl stop {unit}; mkdir -p {ASIDE}; cp -a "$d/." {ASIDE}/; umount "$d";'
+        f' find "$d" -mindepth 1 -delete; cp -a {ASIDE}/. "$d/"; rm -rf {ASIDE}',
+        timeout=120,
+    )
+
+
+def _lead(lab: FaultTargets, machine: Machine) -> None:
+    """Switch over to a host with patronictl, unless it is already the primary."""
+    leader = lab.primary()
+    if leader != machine:
+        names = f"--leader {leader.name} --candidate {machine.name}"
+        machine.shell(f"patronictl -c /etc/patroni/config.yml switchover --force {names}", timeout=60)
+        await_true(lab.sickness, 90)
+
+
+def full_disk(
+    unit: str, directory: str, size: str, where: Callable[[FaultTargets], Machine]
+) -> Callable[[FaultTargets], Wound]:
+    """Fill a directory's file system completely."""
+
+    def strike(lab: FaultTargets) -> Wound:
+        machine = where(lab)
+        _small(machine, unit, directory, size)
+        try:
+            await_true(lab.sickness, 90)
+            if unit == "patroni":
+                _lead(lab, machine)
+        except LabError:
+            _whole(machine, unit, directory)
+            raise
+        begun = time.monotonic()
+        machine.answers(f"dd if=/dev/zero of=$(readlink -f {directory})/filler bs=64k status=none")
+
+        def happened() -> str:
+            free = machine.answers(f"df --output=avail $(readlink -f {directory}) | tail -1")
+            return "" if free.strip() == "0" else f"{free} KiB are free on {machine.name}"
+
+        return Wound(machine.name, happened, lambda: _whole(machine, unit, directory), begun)
+
+    return strike
+
+
+# Clocks
+
+
+def clock(step: str) -> Callable[[FaultTargets], Wound]:
+    """Step the clock of the primary's running Patroni, guard and PostgreSQL processes."""
+
+    def strike(lab: FaultTargets) -> Wound:
+        machine = lab.replica()
+        machine.shell("dpkg --status libfaketime >/dev/null 2>&1 || apt-get -qq install --yes libfaketime", timeout=120)
+        library = machine.shell("dpkg --listfiles libfaketime | grep '/libfaketime.so.1$'")
+        settings = (
+            f"LD_PRELOAD={library} FAKETIME_TIMESTAMP_FILE={FAKED} FAKETIME_CACHE_DURATION=1 DONT_FAKE_MONOTONIC=1"
+        )
+        drop_ins = " ".join(f"/run/systemd/system/{unit}.service.d/zz-clock.conf" for unit in CLOCKED)
+        machine.shell(
+            f"echo +0 > {FAKED}; for file in {drop_ins}; do mkdir -p $(dirname $file);"
+            f" printf '[Service]\\nEnvironment={settings}\\n' > $file; done; systemctl daemon-reload;"
+            f" systemctl restart {' '.join(CLOCKED)}; rm {drop_ins}; systemctl daemon-reload",
+            timeout=60,
+        )
+        await_true(lab.sickness, 90)
+        _lead(lab, machine)
+        begun = time.monotonic()
+        machine.shell(f"echo {step} > {FAKED}")
+        return Wound(
+            machine.name,
+            lambda: "" if _stepped(machine) else "the clock is as before",
+            lambda: _step_back(machine),
+            begun,
+        )
+
+    return strike
+
+
+def _stepped(machine: Machine) -> bool:
+    query = "select abs(extract(epoch from clock_timestamp()) - $(date +%s)) > 3000"
+    return machine.answers(f'psql -XAtq -U postgres -c "{query}"') == "t"
+
+
+def _step_back(machine: Machine) -> None:
+    """Restore the real time, and wait for any effects of this second clock step to appear."""
+    machine.shell(f"echo +0 > {FAKED}")
+    await_true(lambda: "the clock is still another" if _stepped(machine) else "", 10)
+    # There may be no effect to poll for. Any effect appears within two HAProxy health checks (1 s each).
+    time.sleep(2)
+
+
+# Combined faults
+
+
+def both(
+    first: Callable[[FaultTargets], Wound], second: Callable[[FaultTargets], Wound], between: float = 0.0
+) -> Callable[[FaultTargets], Wound]:
+    """Inject two faults. If the second has no target, revert the first."""
+
+    def strike(lab: FaultTargets) -> Wound:
+        one = first(lab)
+        time.sleep(between)
+        try:
+            two = second(lab)
+        except LabError:
+            one.heal()
+            raise
+
+        def heal() -> None:
+            one.heal()
+            two.heal()
+
+        return Wound(f"{one.target}, {two.target}", lambda: one.happened() or two.happened(), heal)
+
+    return strike
+
+
+def primary_and_etcd_leader(lab: FaultTargets) -> Wound:
+    """Kill the primary's host and, if it runs elsewhere, the etcd leader process."""
+    primary, leader = lab.primary(), lab.etcd_leader()
+    if primary == leader:
+        return host("kill", lambda _lab: primary)(lab)
+    # Losing two of three hosts would break quorum, so kill only the etcd process on the second.
+    return both(host("kill", lambda _lab: primary), service("etcd", lambda _lab: leader, "KILL"))(lab)
+
+
+def power_loss(lab: FaultTargets) -> Wound:
+    """Kill all hosts at once."""
+    machines = list(lab.machines.values())
+    power_off(lab.name, lab.machines)
+
+    def happened() -> str:
+        return ", ".join(machine.name for machine in machines if machine.state == "running")
+
+    def heal() -> None:
+        power_on(lab.name, lab.machines)
+
+    return Wound("all", happened, heal)

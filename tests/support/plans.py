@@ -1,0 +1,116 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Plans and rendered templates for inventories whose hosts do not exist."""
+
+from __future__ import annotations
+
+import json
+import os
+import subprocess
+import sys
+import tempfile
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+from ansible.parsing.dataloader import DataLoader
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import definitions, variables
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import plan as planner
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.cluster import Facts
+
+from support import ROOT
+
+GROUPS = {
+    "etcd": ["db1", "db2"],
+    "postgresql": ["db1", "db2"],
+    "balancer": ["db1", "db2"],
+    "valkey": ["db1", "cache1"],
+    "backup": ["backup1"],
+    "application": ["shop1"],
+    "standalone": ["old1"],
+}
+HOSTS = ["db1", "db2", "cache1", "backup1", "shop1", "old1"]
+ADDRESSES = {host: f"192.0.2.{number}" for number, host in enumerate(HOSTS, 1)}
+# With these given, no default generates a secret.
+PASSWORDS = {
+    name: f"secret-{name}"
+    for name, value in definitions.defaults().items()
+    if name.endswith("_password") and "lookup" in str(value)
+}
+
+
+def plan(
+    host: str = "db1",
+    groups: Mapping[str, Sequence[str]] | None = None,
+    facts: Mapping[str, Facts] | None = None,
+    **given: Any,
+) -> dict[str, Any]:
+    """Return a host's plan. facts has the hosts that were probed; by default all are bare Debian 13 hosts."""
+    facts = dict.fromkeys(HOSTS, Facts("trixie")) if facts is None else facts
+    groups = {"all": HOSTS, **(groups or GROUPS)}
+    scopes = {}
+    for name in HOSTS:
+        own = {"inventory_hostname": name, "group_names": [group for group in groups if name in groups[group]]}
+        raw = {**PASSWORDS, "cluster_address": ADDRESSES[name], "cluster_secrets_dir": "/secrets", **own, **given}
+        scopes[name] = variables.Variables(DataLoader(), raw, facts.get(name))
+    cluster = variables.resolve(scopes, groups)
+    return planner.plan(cluster, cluster.hosts[host], definitions.options())
+
+
+def probe(release: str = "trixie", memory_mib: int = 4096, cpus: int = 2, **managed: Any) -> dict[str, Any]:
+    """Return the parts of a result of host_probe that the model reads."""
+    hardware = {"memory_total_mib": memory_mib, "cpus_total": cpus, "architecture": "x86_64"}
+    return {
+        "os": {"codename": release},
+        **hardware,
+        "python": "3.13",
+        "postgresql_version": "",
+        "managed": managed,
+        "filesystems": [],
+    }
+
+
+def play(
+    tasks: Sequence[Mapping[str, Any]], host: str = "db1", *options: str, inventory: Path | None = None, **given: Any
+) -> subprocess.CompletedProcess[str]:
+    """Resolve the inventory, then run tasks on this machine in place of a host. given are extra variables."""
+    resolve = {"ansible.builtin.import_role": {"name": "holdfast.persistence.cluster", "tasks_from": "resolve.yml"}}
+    local = {"ansible_connection": "local", "ansible_python_interpreter": sys.executable, "ansible_become": False}
+    with tempfile.TemporaryDirectory() as directory:
+        hosts, playbook = Path(directory, "hosts.json"), Path(directory, "play.json")
+        groups = {name: {"hosts": {one: {"ansible_host": ADDRESSES[one]} for one in GROUPS[name]}} for name in GROUPS}
+        hosts.write_text(json.dumps(groups))
+        content = {"hosts": host, "gather_facts": False, "vars": definitions.constants(), "tasks": [resolve, *tasks]}
+        playbook.write_text(json.dumps([content]))
+        # Only a run that has passed the preflight generates secrets.
+        state = {"cluster_probe": probe(), "cluster_secrets_dir": f"{directory}/secrets", "__preflight_verdict": {}}
+        extra = json.dumps({**local, **state, "lab_dir": directory, **given}, default=str)
+        command: list[Any] = [
+            Path(sys.executable).with_name("ansible-playbook"),
+            "-i",
+            inventory or hosts,
+            "-e",
+            extra,
+            *options,
+        ]
+        environment = {**os.environ, "ANSIBLE_CONFIG": str(ROOT / "ansible.cfg")}
+        return subprocess.run(
+            [*command, playbook], cwd=ROOT, env=environment, capture_output=True, text=True, check=False
+        )
+
+
+def render_into(directory: Path, templates: Sequence[str], host: str = "db1", **given: Any) -> Path:
+    """Write templates, each named ROLE/FILE without .j2, into a directory as a host would get them."""
+    tasks = []
+    for role, _slash, name in (template.partition("/") for template in templates):
+        content = f"{{{{ lookup('ansible.builtin.template', '{ROOT}/roles/{role}/templates/{name}.j2') }}}}"
+        tasks.append({"ansible.builtin.copy": {"dest": str(directory / name), "content": content}})
+    done = play(tasks, host, certificates="digest", **given)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return directory
+
+
+def render(template: str, host: str = "db1", **given: Any) -> str:
+    """Return one template as a host would get it."""
+    with tempfile.TemporaryDirectory() as directory:
+        render_into(Path(directory), [template], host, **given)
+        return Path(directory, template.partition("/")[2]).read_text(encoding="utf-8")

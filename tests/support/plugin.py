@@ -1,0 +1,213 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The pytest plugin of every test run: tiers, feature markers, artifacts of failed tests, and the results page."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import time
+from collections.abc import Generator
+from pathlib import Path
+
+import pytest
+
+from support import ROOT, artifacts, playbook, results
+from support.results import FAILED, NOT_RUN, PASSED, Result
+
+TIERS = ("test", "e2e", "e2e-full")
+# The playbooks that CI cannot run, and the file whose tests run each of them in `make e2e-full`.
+FULL_ONLY = {
+    "adopt": "test_adopt.py",
+    "akka_azure_migrate": "test_azure_migration.py",
+    "demote_cluster": "test_standby_cluster.py",
+    "promote_cluster": "test_standby_cluster.py",
+    "upgrade_postgresql": "test_upgrade_postgresql.py",
+    "upgrade_release": "test_upgrade_release.py",
+}
+# The name of the lab that a test uses, set by the lab fixture; and whether the test has failed so far.
+LAB_NAME = pytest.StashKey[str]()
+HAS_FAILED = pytest.StashKey[bool]()
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    group = parser.getgroup("holdfast")
+    group.addoption("--tier", choices=TIERS, help="run only the tests of this make target")
+    group.addoption(
+        "--results", type=Path, help="record results on this page, and skip the tests that it lists as passed"
+    )
+    group.addoption("--since", default="", help="with --results: also rerun the tests that passed before this commit")
+    group.addoption("--all-playbooks", action="store_true", help="fail unless every playbook of CI has run for real")
+    group.addoption("--keep-lab", action="store_true", help="leave the test lab running when the run ends")
+
+
+def features(path: Path) -> list[str]:
+    """Return the markers that follow from a test file's location: its kind, and its feature or engine."""
+    parts = path.relative_to(ROOT).parts if path.is_relative_to(ROOT) else ()
+    match parts:
+        case ("tests", "e2e", name):
+            return [Path(name).stem.removeprefix("test_")]
+        case ("tests", "module", engine, _name):
+            return ["module", engine]
+        case ("tests", "unit" | "packaging" as kind, *_rest):
+            return [kind]
+    return []
+
+
+def tier(markers: set[str]) -> str:
+    """Return the make target that runs a test with these markers."""
+    if "e2e_full" in markers:
+        return "e2e-full"
+    if markers & {"unit", "packaging", "test"}:
+        return "test"
+    return "e2e" if markers & {"module", "e2e"} else "e2e-full"
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    for name in sorted({name for path in (ROOT / "tests").rglob("test_*.py") for name in features(path)}):
+        config.addinivalue_line("markers", f"{name}: set from the location of the test file")
+    if page := config.getoption("results"):
+        config.pluginmanager.register(ResultsPage(page, config.getoption("since")))
+
+
+def deselect(config: pytest.Config, items: list[pytest.Item], unwanted: list[pytest.Item]) -> None:
+    """Remove tests from the run and count them as deselected."""
+    config.hook.pytest_deselected(items=unwanted)
+    removed = set(unwanted)
+    items[:] = [item for item in items if item not in removed]
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> Generator[None]:
+    for item in items:
+        for name in features(item.path):
+            item.add_marker(name)
+        if "lab" in getattr(item, "fixturenames", ()):
+            item.add_marker("lab")
+        if item.get_closest_marker("dotnet") and not os.environ.get("HOLDFAST_WITNESS"):
+            item.add_marker(
+                pytest.mark.skip("not run: set HOLDFAST_WITNESS to the .NET client (tests/dotnet/README.md)")
+            )
+    if wanted := config.getoption("tier"):
+        deselect(config, items, [item for item in items if tier({m.name for m in item.iter_markers()}) != wanted])
+    if wanted == "e2e":
+        # Tests that can share a running lab come first, which saves restoring the snapshot.
+        items.sort(
+            key=lambda item: (not item.get_closest_marker("snapshot"), not item.get_closest_marker("nondestructive"))
+        )
+    elif wanted == "e2e-full":
+        reuse = ("nondestructive", "shared")
+        items.sort(key=lambda item: (item.path, [not item.get_closest_marker(name) for name in reuse]))
+    page = next((plugin for plugin in config.pluginmanager.get_plugins() if isinstance(plugin, ResultsPage)), None)
+    if page:
+        page.list_tests(items, complete=not any("::" in argument for argument in config.args))
+    # pytest applies -m and -k here.
+    yield
+    if wanted and not items:
+        raise pytest.UsageError(
+            f"No test of `make {wanted}` matches the selection. `pytest --markers` lists the markers;"
+            " the test may belong to another tier (docs/testing.md)."
+        )
+    if page:
+        deselect(config, items, [item for item in items if page.has_passed(item.nodeid)])
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+    report = yield
+    if report.failed and not item.stash.get(HAS_FAILED, False):
+        item.stash[HAS_FAILED] = True
+        if LAB_NAME in item.stash:
+            directory = artifacts.save(item.nodeid, item.stash[LAB_NAME])
+            report.user_properties.append(("artifacts", str(directory)))
+    if report.when == "teardown":
+        artifacts.discard()
+    return report
+
+
+def missing_playbooks(config: pytest.Config) -> list[str]:
+    """Return the playbooks that this run had to execute and did not."""
+    required = {path.stem for path in ROOT.glob("playbooks/*.yml")} if config.getoption("all_playbooks") else set()
+    return sorted(required - FULL_ONLY.keys() - playbook.EXECUTED)
+
+
+def pytest_sessionfinish(session: pytest.Session) -> None:
+    if session.exitstatus == pytest.ExitCode.OK and missing_playbooks(session.config):
+        session.exitstatus = pytest.ExitCode.TESTS_FAILED
+
+
+def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
+    if missing := missing_playbooks(terminalreporter.config):
+        terminalreporter.write_line(
+            f"No test ran these playbooks: {', '.join(missing)}. Add them to tests/e2e/test_playbooks.py.", red=True
+        )
+    for report in (*terminalreporter.getreports("failed"), *terminalreporter.getreports("error")):
+        if directory := dict(getattr(report, "user_properties", ())).get("artifacts"):
+            terminalreporter.write_line(f"Journals and playbook output of {report.nodeid}: {directory}")
+
+
+def git(*arguments: str) -> subprocess.CompletedProcess[str]:
+    """Run git in the checkout."""
+    return subprocess.run(["git", *arguments], cwd=ROOT, capture_output=True, text=True, check=False)
+
+
+class ResultsPage:
+    """Resumes a run from a results page, and rewrites the page after every test."""
+
+    def __init__(self, path: Path, since: str) -> None:
+        if since and git("rev-parse", "--verify", f"{since}^{{commit}}").returncode:
+            raise pytest.UsageError(
+                f"SINCE={since} is not a commit. Give a commit or tag, or HEAD to rerun everything."
+            )
+        self._path, self._since = path, since
+        self._results = results.parse(path.read_text(encoding="utf-8")) if path.exists() else {}
+        changed = git("status", "--porcelain", "--", ".", ":!tests/RESULTS.md").stdout
+        self._commit = git("rev-parse", "--short=8", "HEAD").stdout.strip() + ("+" if changed else "")
+        self._reports: list[pytest.TestReport] = []
+
+    def list_tests(self, items: list[pytest.Item], *, complete: bool = True) -> None:
+        """Add new tests to the page. If complete files were collected, remove the tests that they no longer have."""
+        tests = {item.nodeid: self._results.get(item.nodeid, Result()) for item in items}
+        collected = {test.partition("::")[0] for test in tests}
+        for test, result in self._results.items():
+            file = test.partition("::")[0]
+            if not complete or (file not in collected and (ROOT / file).exists()):
+                tests[test] = result
+        self._results = tests
+
+    def has_passed(self, test: str) -> bool:
+        """Return whether a test has passed, on or after the commit given with --since."""
+        result = self._results[test]
+        if result.verdict != PASSED or not self._since:
+            return result.verdict == PASSED
+        return git("merge-base", "--is-ancestor", self._since, result.commit.rstrip("+")).returncode == 0
+
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        self._reports.append(report)
+        if report.when != "teardown":
+            return
+        reports, self._reports = self._reports, []
+        failed = any(report.failed for report in reports)
+        # A test that cannot run here keeps the result from a machine where it could.
+        if failed or not any(report.skipped for report in reports):
+            seconds = round(sum(report.duration for report in reports))
+            date = time.strftime("%Y-%m-%d", time.gmtime())
+            self._results[report.nodeid] = Result(FAILED if failed else PASSED, self._commit, date, seconds)
+        self._write()
+
+    def pytest_sessionfinish(self, session: pytest.Session) -> None:
+        if session.exitstatus == pytest.ExitCode.NO_TESTS_COLLECTED:
+            session.exitstatus = pytest.ExitCode.OK
+        if session.exitstatus == pytest.ExitCode.OK:
+            self._write()
+
+    def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
+        verdicts = [result.verdict for result in self._results.values()]
+        terminalreporter.write_line(
+            f"{self._path} lists {verdicts.count(PASSED)} tests as passed, {verdicts.count(FAILED)} as failed and"
+            f" {verdicts.count(NOT_RUN)} as not run. SINCE=HEAD reruns those that passed on an earlier commit."
+        )
+
+    def _write(self) -> None:
+        temporary = self._path.with_suffix(".new")
+        temporary.write_text(results.render(self._results), encoding="utf-8")
+        temporary.replace(self._path)
