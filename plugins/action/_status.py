@@ -6,7 +6,6 @@
 
 from __future__ import annotations
 
-import gc
 import json
 
 from ansible.errors import AnsibleActionFail, AnsibleConnectionFailure
@@ -26,8 +25,6 @@ class ActionModule(RemoteAction):
 
     def run(self, tmp=None, task_vars=None):
         result = {**super().run(tmp, task_vars), "changed": False, "answers": {}, "errors": []}
-        # This worker is forked from the main process. Packaging the large module would trigger a GC scan of all inherited objects.
-        gc.freeze()
         _spec, options = self.validate_argument_spec(
             {
                 "rules": {"type": "bool", "default": False},

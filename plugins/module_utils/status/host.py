@@ -43,10 +43,10 @@ def parse_addresses(text: str) -> list[str]:
 def days_left(not_after: str, now: float) -> int:
     """Return the number of whole days until a certificate expires, negative if it has expired.
 
-    `not_after` is in OpenSSL format (`notAfter=Nov 22 23:30:00 2027 GMT`), and `now` is a Unix timestamp.
+    `not_after` is in OpenSSL format (`Nov 22 23:30:00 2027 GMT`), and `now` is a Unix timestamp.
     Raises ValueError for any other format.
     """
-    return math.floor((cert_time_to_seconds(not_after.strip().removeprefix("notAfter=")) - now) / 86400)
+    return math.floor((cert_time_to_seconds(not_after.strip()) - now) / 86400)
 
 
 def split_certificates(text: str) -> list[str]:

@@ -4,8 +4,10 @@
 from __future__ import annotations
 
 import os
+import re
 import time
 from collections.abc import Sequence
+from pathlib import Path
 
 from ..running import Run
 from ..tls.ca import digests
@@ -36,15 +38,24 @@ def certificates(run: Run, folder: str) -> list[dict[str, object]]:
     if not os.path.isdir(folder):
         return []
     names = sorted(name for name in os.listdir(folder) if name.endswith((".crt", ".pem")))
-    now = time.time()
-    return [{"file": name, "days_left": soonest(run, os.path.join(folder, name), now)} for name in names]
+    # A file contains several certificates during a CA rotation.
+    files = {name: split_certificates(Path(folder, name).read_text(encoding="utf-8")) for name in names}
+    days = read_days_left(run, sorted({text for texts in files.values() for text in texts}))
+    return [{"file": name, "days_left": min(days[text] for text in texts)} for name, texts in files.items()]
 
 
-def soonest(run: Run, path: str, now: float) -> int:
-    """Return the days until the earliest expiration in a file, which contains several certificates during a CA rotation."""
-    with open(path, encoding="utf-8") as stream:
-        found = split_certificates(stream.read())
-    return min(days_left(run("openssl", "x509", "-noout", "-enddate", data=text)[1], now) for text in found)
+def read_days_left(run: Run, texts: Sequence[str]) -> dict[str, int]:
+    """Return the days until each PEM certificate expires. Raises ValueError if one is malformed.
+
+    One process reads all of them, because OpenSSL 3 takes much longer to start than to read a certificate.
+    """
+    output = (
+        run("openssl", "storeutl", "-noout", "-text", "-certs", "/dev/stdin", data="".join(texts))[1] if texts else ""
+    )
+    dates, now = re.findall(r"^ {12}Not After : (.+)$", output, re.MULTILINE), time.time()
+    if len(dates) != len(texts):
+        raise ValueError(f"only {len(dates)} of the host's {len(texts)} certificates are readable")
+    return {text: days_left(date, now) for text, date in zip(texts, dates, strict=True)}
 
 
 def restarters(run: Run, names: Sequence[str]) -> list[str]:

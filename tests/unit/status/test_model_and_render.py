@@ -529,4 +529,4 @@ def test_addresses_are_read_without_loopback():
 
 @pytest.mark.parametrize(("now", "days"), [(1795390200 - 86400, 1), (1795390200 - 86399, 0), (1795390200 + 1, -1)])
 def test_days_left(now, days):
-    assert host.days_left("notAfter=Nov 22 23:30:00 2026 GMT\n", now) == days
+    assert host.days_left("Nov 22 23:30:00 2026 GMT\n", now) == days

@@ -8,6 +8,7 @@ from pathlib import Path
 from unittest import mock
 
 import pytest
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup import overview
 from ansible_collections.holdfast.persistence.plugins.module_utils.status import queries, verdict
 
 from .test_model_and_render import answers, build
@@ -65,6 +66,6 @@ def test_unfinished_valkey_restore_is_reported(tmp_path: Path, phase: str, expec
     state = {"label": "one", "cluster": [], "existing": "flush", "reached": phase, "parts": {}}
     (tmp_path / "restore/valkey.json").write_text(json.dumps(state))
     (tmp_path / "config.json").write_text(json.dumps({"backup_dir": str(tmp_path)}))
-    with mock.patch.object(queries.overview, "report", return_value={"findings": []}):
-        answer = queries._backup(mock.Mock(), {"config": str(tmp_path / "config.json")})
+    with mock.patch.object(overview, "report", return_value={"findings": []}):
+        answer = queries.QUESTIONS["backup"]().answer(mock.Mock(), {"config": str(tmp_path / "config.json")})
     assert [finding["rule"] for finding in answer["findings"]] == expected
