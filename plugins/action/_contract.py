@@ -8,8 +8,6 @@ from __future__ import annotations
 
 import atexit
 import contextlib
-import gc
-import importlib
 import os
 from pathlib import Path
 
@@ -23,7 +21,7 @@ from ansible.utils.vars import load_extra_vars
 
 from ..module_utils.refusal import Refusal
 from ..modules._contract import DOCUMENTATION
-from ..plugin_utils import payload_cache, templates
+from ..plugin_utils import payload_cache, preload, templates
 from ..plugin_utils.arguments import documented
 from ..plugin_utils.contract import hosts as policies
 from ..plugin_utils.contract import model, names, usage, values
@@ -50,10 +48,7 @@ WRITTEN_PREFIXES = {
 }  # fmt: skip
 
 # Ansible imports this action in its main process at the start of every playbook, and forks a worker for each task and host.
-# A garbage collection in a worker would scan, and thereby copy, everything it has inherited (see gc.freeze in Python's documentation).
-os.register_at_fork(after_in_child=gc.freeze)
-# Every worker that uses this lookup would otherwise compile the planners again, including while clients wait.
-importlib.import_module("..lookup._decide", __package__)
+preload.install_hooks()
 # Exit handlers run in reverse order, so this one runs before Ansible deletes its temporary directory.
 atexit.register(lambda: payload_cache.locate().save())
 

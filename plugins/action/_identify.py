@@ -17,6 +17,7 @@ from ansible.plugins.action import ActionBase
 from ..module_utils.files import mounts
 from ..module_utils.refusal import Refusal
 from ..modules._identify import DOCUMENTATION
+from ..plugin_utils import preload
 from ..plugin_utils.arguments import documented
 from ..plugin_utils.model import variables
 from ..plugin_utils.outdated import SINGLE_CA_STEP, OutdatedError, has_client_ca
@@ -67,6 +68,7 @@ class ActionModule(ActionBase):
     def run(self, tmp=None, task_vars=None):
         result = super().run(tmp, task_vars)
         _spec, options = self.validate_argument_spec(documented(DOCUMENTATION))
+        preload.report_connection(self._play_context.connection)
         host, own = task_vars["inventory_hostname"], variables.of_host(self._loader, task_vars)
         try:
             script = f"{READ_NAME}; {READ_OUTDATED.format(tls=shlex.quote(str(own['cluster_tls_dir'])))}"
