@@ -16,6 +16,8 @@
       ansible.builtin.import_role:
         name: holdfast.persistence.cluster
         rolespec_validate: false
+      # The queries need no facts, but most operations do.
+      when: __action != 'switchover'
 
     - name: Query etcd and the members
       holdfast.persistence._status:

@@ -10,15 +10,12 @@
   vars:
     __switchover: "{{ lookup('holdfast.persistence._decide', 'switchover') }}"
   tasks:
-    - name: Find the Patroni leader
-      ansible.builtin.import_tasks: ../_common/tasks/find_leader.yml
-
     - name: Check that the leader is reachable
       ansible.builtin.assert:
-        that: __asked_patroni.result.leader | default('') in ansible_play_hosts
+        that: __preconditions.leader in ansible_play_hosts
         fail_msg: >-
-          Nothing was changed. The cluster has no reachable leader (leader: '{{ __asked_patroni.result.leader | default('') }}'; reachable hosts:
-          {{ ansible_play_hosts | join(', ') }}). If the leader is down, Patroni fails over automatically. {{ __asked_patroni.errors | join('; ') }}
+          Nothing was changed. The cluster has no reachable leader (leader: '{{ __preconditions.leader }}'; reachable hosts:
+          {{ ansible_play_hosts | join(', ') }}). If the leader is down, Patroni fails over automatically. {{ __preconditions.patroni_errors | join('; ') }}
         quiet: true
       run_once: true
 
@@ -33,7 +30,7 @@
         prepare: true
         port: "{{ cluster_plan.ports.postgresql }}"
       register: __switchover_plan
-      when: inventory_hostname == __asked_patroni.result.leader
+      when: inventory_hostname == __preconditions.leader
 
     - name: Show the plan
       ansible.builtin.debug:
@@ -61,7 +58,6 @@
     - name: Inspect the PgBouncer pools
       holdfast.persistence.pgbouncer_info:
         socket: "{{ cluster_plan.pgbouncer.socket }}"
-      register: __switchover_pools
       when: "'inspect_pools' in __switchover.steps"
 
     - name: Switch over
@@ -120,6 +116,8 @@
     - name: Wait until all members are replicating from the new leader
       holdfast.persistence.patroni_cluster_info:
         wait: 10
+        # The former leader would otherwise report that it is streaming only on its next cycle.
+        wake: true
         expect:
           members: "{{ groups['postgresql'] | reject('in', cluster_plan.hosts_down) }}"
         unit: patroni.service

@@ -46,6 +46,7 @@ def select_results(answers: Answers, query: str) -> dict[str, Any]:
 def decide(action: str, answers: Answers, exempt: Collection[str] = ()) -> dict[str, Any]:
     """Return the `problems` that block an action, `warnings`, and the reason why each `ineligible` member must not be promoted.
 
+    The result also has the name of the `leader`, if any, and the `patroni_errors` of members that did not respond.
     The installations of the `exempt` members are not checked.
     """
     findings = [
@@ -71,6 +72,8 @@ def decide(action: str, answers: Answers, exempt: Collection[str] = ()) -> dict[
     unknown = [one.name for one in cluster.replicas if one.name not in (*members, *exempt)]
     return {
         "problems": problems,
+        "leader": cluster.leader.name if cluster.leader else "",
+        "patroni_errors": [error for own in answers.values() for error in own.get("patroni", {}).get("errors", ())],
         "warnings": [] if problems else warnings,
         "ineligible": dict.fromkeys(unknown, NOT_INSPECTED) | preconditions.find_ineligible(members),
     }

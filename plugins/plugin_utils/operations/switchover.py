@@ -18,15 +18,15 @@ def decide(run: Run, host: str) -> dict[str, Any]:
     plan = run.first("plan", "leader")
     old, new = plan.get("previous_leader", ""), plan.get("leader", "")
     balancers = run.balancers
-    reachable = [name for name in balancers if "pools" in run.of(name, "pools")]
     armed = [name for name in balancers if "pause" in run.of(name, "armed")]
     wanted, done = old != new and not run.check_mode, run.of(old, "done").get("seconds", 0) > 0
     return {
         "steps": steps(
             announce=host == old,
             delay_locks=host == new and plan.get("locks") and run.options["switchover_lock_delay"] > 0,
-            inspect_pools=host in balancers,
-            arm=wanted and host in balancers and reachable == balancers,
+            # Arming fails in the same way if PgBouncer is not responding.
+            inspect_pools=host in balancers and not wanted,
+            arm=wanted and host in balancers,
             switch=wanted and host == old and armed == balancers,
             resume=host in armed,
             fail=wanted and not done,

@@ -42,12 +42,10 @@ def simulate(
     return ran, decide(run, "db1")
 
 
-@given(SUBSETS, SUBSETS, SUBSETS, st.booleans())
-def test_every_outcome_is_safe_and_reported(
-    down: set[str], unarmed: set[str], ignored: set[str], rejected: bool
-) -> None:
-    ran, last = simulate({"inspect_pools": down, "arm": unarmed, "switch": {"db1"} if rejected else set()}, ignored)
-    ready = not (down | unarmed) - ignored
+@given(SUBSETS, SUBSETS, st.booleans())
+def test_every_outcome_is_safe_and_reported(unarmed: set[str], ignored: set[str], rejected: bool) -> None:
+    ran, last = simulate({"arm": unarmed, "switch": {"db1"} if rejected else set()}, ignored)
+    ready = not unarmed - ignored
     assert ran["switch"] == ({"db1"} if ready else set())
     assert ran["resume"] == ran["arm"] - unarmed
     assert bool(ran["verify"]) == (not ran["fail"]) == (ready and not rejected)
