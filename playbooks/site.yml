@@ -21,6 +21,8 @@
 
 - name: Prepare the hosts
   ansible.builtin.import_playbook: _site/host.yml
+  vars:
+    __compare_services: true
 
 - name: Deploy etcd
   ansible.builtin.import_playbook: _site/etcd.yml

@@ -21,13 +21,13 @@ from ..plugin_utils import run_state
 from ..plugin_utils.arguments import documented
 from ..plugin_utils.model.reveal import Secrets
 from ..plugin_utils.programs import collection
-from ..plugin_utils.remote import RemoteAction
+from ..plugin_utils.service_action import ServiceAction
 
 UNITS = "/etc/systemd/system"
 ARGUMENTS = documented(DOCUMENTATION)
 
 
-class ActionModule(RemoteAction):
+class ActionModule(ServiceAction):
     """Prepares everything on the controller, so that the host runs one module."""
 
     TRANSFERS_FILES = False
@@ -46,9 +46,7 @@ class ActionModule(RemoteAction):
             raise AnsibleActionFail(str(error)) from None
         arguments["files"] = [self._with_content(file) for file in arguments["files"]]
         host, start = self._task.delegate_to or task_vars["inventory_hostname"], time.time()
-        result = self._execute_module(
-            module_name="holdfast.persistence._service_apply", module_args=arguments, task_vars=task_vars
-        )
+        result = self.apply(arguments, task_vars, options["compare_saved"])
         for name, unit in result.get("units", {}).items():
             if (
                 "restart" in unit["actions"]

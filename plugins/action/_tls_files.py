@@ -13,7 +13,7 @@ from ansible.errors import AnsibleActionFail
 
 from ..module_utils.refusal import Refusals
 from ..modules._tls_files import ARGUMENTS
-from ..plugin_utils.remote import RemoteAction
+from ..plugin_utils.service_action import ServiceAction
 from ..plugin_utils.tls import revocation
 from ..plugin_utils.tls.certificates import IMPORT_ERROR, DesiredState
 from ..plugin_utils.tls.store import Outcome, Store, Terms, foreign
@@ -70,7 +70,7 @@ def to_files(params: dict, outcome: Outcome) -> tuple[list[dict], list[str]]:
     return files, pending
 
 
-class ActionModule(RemoteAction):
+class ActionModule(ServiceAction):
     """Issues and installs the certificates for one host."""
 
     TRANSFERS_FILES = False
@@ -94,9 +94,7 @@ class ActionModule(RemoteAction):
         except OSError as error:
             raise AnsibleActionFail(f"certificates: {error}") from None
         files, pending = to_files(params, outcome)
-        result = self._execute_module(
-            module_name="holdfast.persistence._service_apply", module_args={"files": files}, task_vars=task_vars
-        )
+        result = self.apply({"files": files}, task_vars)
         if result.get("failed"):
             return result
         return self._merge(result, outcome, pending)

@@ -57,6 +57,12 @@ options:
       - If some settings cannot be changed, for example in a container, the module issues a single warning.
     type: dict
     default: {}
+  compare_saved:
+    description: >-
+      Whether to also compare the host with what the other tasks requested in their previous run. Those that request the same again and
+      would do nothing then need no module execution.
+    type: bool
+    default: false
   absent_units:
     description: Units to stop and disable.
     type: list

@@ -59,6 +59,16 @@ options:
     type: list
     elements: path
     default: []
+  request:
+    description: Save the other options on the host, for a later call with O(compare_saved).
+    type: dict
+    suboptions:
+      task: {description: Digest of the task name., type: str, required: true}
+      digest: {description: Digest of the other options., type: str, required: true}
+  compare_saved:
+    description: See O(holdfast.persistence._service#module:compare_saved).
+    type: bool
+    default: false
 """
 
 EXAMPLES = r"""
@@ -74,6 +84,8 @@ replaced:
 """
 
 import compileall
+import contextlib
+import copy
 import os
 import shutil
 import tempfile
@@ -86,13 +98,14 @@ from ansible.module_utils.basic import AnsibleModule
 from ..module_utils.files.content import make_folders, sync
 from ..module_utils.files.reconcile import FILE, keep_files
 from ..module_utils.kernel.reconcile import keep_settings
+from ..module_utils.programs import service_requests
 from ..module_utils.programs.disk import read_build
 from ..module_utils.programs.folder import FILE_MODE, Build, diff_of, differences
 from ..module_utils.programs.layout import FOLDER, VERSION, path_of
 from ..module_utils.refusal import Refusal
-from ..module_utils.systemd.reconcile import keep_unit
+from ..module_utils.systemd.reconcile import keep_unit, read_statuses
 from ..module_utils.systemd.remove import remove_all
-from ..module_utils.systemd.unit import CLOCK_GRAIN
+from ..module_utils.systemd.unit import CLOCK_GRAIN, Status
 
 FOLDER_MODE = 0o755
 
@@ -170,7 +183,9 @@ def keep_folders(module: AnsibleModule) -> dict[str, Any]:
     }
 
 
-def keep_units(module: AnsibleModule, pending: list[str]) -> tuple[dict[str, Any], list[dict[str, Any]]]:
+def keep_units(
+    module: AnsibleModule, pending: list[str], known: Mapping[str, Status] | None
+) -> tuple[dict[str, Any], list[dict[str, Any]]]:
     """Return the result for each unit and the options of the deferred units. Raises Refusal and OSError."""
     results, deferred = {}, []
     enabled = [
@@ -184,7 +199,7 @@ def keep_units(module: AnsibleModule, pending: list[str]) -> tuple[dict[str, Any
             module.run_command(["systemctl", "enable", *disabled], environ_update={"SYSTEMCTL_SKIP_SYSV": "1"})
     for unit in module.params["units"]:
         options = {name: value for name, value in unit.items() if name != "defer"}
-        results[unit["name"]] = done = keep_unit(module, {**options, "pending": pending}, unit.get("defer", ()))
+        results[unit["name"]] = done = keep_unit(module, {**options, "pending": pending}, unit.get("defer", ()), known)
         # The later call waits for a unit that was started without blocking.
         starting = unit.get("defer") and unit.get("no_block") and done["state"] != "active" and not module.check_mode
         if done.get("deferred") or starting:
@@ -192,8 +207,11 @@ def keep_units(module: AnsibleModule, pending: list[str]) -> tuple[dict[str, Any
     return results, deferred
 
 
-def run(module: AnsibleModule) -> dict[str, Any]:
-    """Remove absent units and paths, then apply programs, files, kernel settings and units. Raises Refusal and OSError."""
+def run(module: AnsibleModule, known: Mapping[str, Status] | None = None) -> dict[str, Any]:
+    """Remove absent units and paths, then apply programs, files, kernel settings and units. Raises Refusal and OSError.
+
+    known has the statuses of units that were just read.
+    """
     params = module.params
     removed = remove_all(module, params["absent_units"], params["absent_paths"])
     folders = keep_folders(module)
@@ -203,7 +221,7 @@ def run(module: AnsibleModule) -> dict[str, Any]:
         # A file that changed just before its unit started would count as not loaded.
         time.sleep(CLOCK_GRAIN)
     versions = [f"{path_of(name)}/{VERSION}" for name in folders["replaced"]]
-    units, deferred = keep_units(module, [*files["changed_paths"], *versions])
+    units, deferred = keep_units(module, [*files["changed_paths"], *versions], known)
     changes = [part for part in (removed, kernel, *units.values()) if part["changed"]]
     return {
         "changed": bool(folders["changed"] or files["changed"] or changes),
@@ -211,8 +229,26 @@ def run(module: AnsibleModule) -> dict[str, Any]:
         "replaced": folders["replaced"],
         "units": {name: {key: unit[key] for key in ("state", "actions", "reasons")} for name, unit in units.items()},
         "deferred": deferred,
+        "is_settled": all(unit["is_settled"] for unit in units.values()),
         "diff": [*folders["diff"], *files["diff"], *(part["diff"] for part in changes)],
     }
+
+
+def compare_saved(module: AnsibleModule) -> dict[str, dict[str, Any]]:
+    """Return the results of the saved requests that would do nothing, by digest."""
+    requests, results = list(service_requests.load()), {}
+    names = {
+        name for params in requests for unit in params["units"] for name in (unit["name"], *unit.get("starts", ()))
+    }
+    known = read_statuses(module, sorted(names))
+    for params in requests:
+        trial = copy.copy(module)
+        trial.params, trial.check_mode = params, True
+        # The request's own task reports any error.
+        with contextlib.suppress(Refusal, OSError):
+            if not (result := run(trial, known))["changed"] and result["is_settled"]:
+                results[params["request"]["digest"]] = result
+    return results
 
 
 class ServiceModule(AnsibleModule):
@@ -229,6 +265,7 @@ def main() -> None:
         "name": {"type": "str", "required": True},
         "files": {"type": "dict", "default": {}},
     }
+    request = {name: {"type": "str", "required": True} for name in ("task", "digest")}
     module = ServiceModule(
         argument_spec={
             "programs": {"type": "list", "elements": "dict", "default": [], "options": program},
@@ -237,11 +274,18 @@ def main() -> None:
             "kernel_settings": {"type": "dict", "default": {}},
             "absent_units": {"type": "list", "elements": "str", "default": []},
             "absent_paths": {"type": "list", "elements": "path", "default": []},
+            "request": {"type": "dict", "options": request},
+            "compare_saved": {"type": "bool", "default": False},
         },
         supports_check_mode=True,
     )
     try:
-        module.exit_json(**run(module))
+        result = run(module)
+        if module.params["request"] and not module.check_mode:
+            service_requests.save(module.params)
+        if module.params["compare_saved"] and not result["changed"]:
+            result["satisfied"] = compare_saved(module)
+        module.exit_json(**result)
     except (Refusal, OSError) as error:
         module.fail_json(msg=str(error))
 

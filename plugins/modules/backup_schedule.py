@@ -174,6 +174,7 @@ from ..module_utils.backup.jobs import Job
 from ..module_utils.files.content import make_folders, read_text, replace_file
 from ..module_utils.programs.layout import path_of
 from ..module_utils.refusal import Refusal
+from ..module_utils.systemd.reconcile import read_statuses
 
 FIRST_BACKUP_SECONDS = 60
 SOLVED_BY_A_BACKUP = ("backup_missing", "backup_history_missing", "backup_archive_gap")
@@ -214,13 +215,12 @@ def job_of(path: str) -> str:
 
 def resting(module: AnsibleModule, names: list[str]) -> list[str]:
     """Return the jobs whose timer is disabled or inactive."""
-    found = []
-    for name in names:
-        timer = f"{jobs.PREFIX}{name}.timer"
-        states = [module.run_command(["systemctl", verb, "--quiet", timer])[0] for verb in ("is-enabled", "is-active")]
-        if any(states):
-            found.append(name)
-    return found
+    timers = {name: f"{jobs.PREFIX}{name}.timer" for name in names}
+    found = read_statuses(module, list(timers.values()))
+    running = [
+        timer for timer, one in found.items() if (one.unit_file_state, one.active_state) == ("enabled", "active")
+    ]
+    return [name for name, timer in timers.items() if timer not in running]
 
 
 def systemctl(module: AnsibleModule, *arguments: str) -> None:

@@ -8,6 +8,7 @@ import inspect
 from ansible.plugins.action import ActionBase
 
 from ..module_utils import bytecode
+from . import run_state
 
 # The last statement of a payload (ansible/executor/module_common.py). A payload without it runs as it is.
 ENTRY_POINT = b'\nif __name__ == "__main__":\n    _ansiballz_main(\n'
@@ -21,6 +22,12 @@ def with_bytecode_cache(payload: bytes) -> bytes:
 
 class RemoteAction(ActionBase):
     """An action whose modules use the bytecode cache if pipelining is enabled."""
+
+    def _execute_module(self, *args, **kwargs):
+        result = super()._execute_module(*args, **kwargs)
+        if result.get("changed") or result.get("failed"):
+            run_state.CHANGED.touch()
+        return result
 
     def _low_level_execute_command(self, cmd, *args, in_data=None, **kwargs):
         if isinstance(in_data, bytes):

@@ -7,11 +7,15 @@ The state is kept in Ansible's temporary directory on the controller, which is p
 from __future__ import annotations
 
 import contextlib
+import json
 import os
+import shutil
 import signal
 import sys
 import time
+from collections.abc import Mapping
 from pathlib import Path
+from typing import Any
 from urllib.parse import quote
 
 from ansible import constants
@@ -29,6 +33,11 @@ ENDED = "ended"
 REASON = STATE / "holdfast-stop-reason"
 # How long a task waits for a renewal, in seconds. After a reboot of the only lock host, the connection must first time out.
 RENEWAL_TIMEOUT = 120
+# Exists once a module of the collection has changed something or failed, on any host.
+CHANGED = STATE / "holdfast-changed"
+# One directory per host, with the result of each request that the host satisfies (service_action.py), and their lifetime in seconds.
+SATISFIED = STATE / "holdfast-satisfied"
+SATISFIED_SECONDS = 120
 
 
 def extend_lease(host: str, until: float) -> bool:
@@ -111,3 +120,32 @@ def read_disruptions() -> set[tuple[str, float, bool]]:
     """Return the run's disruptions as (file name, start time, whether it has ended)."""
     texts = {path.name: path.read_text() for path in DISRUPTIONS.glob("[!.]*")}
     return {(name, float(text.split()[0]), ENDED in text) for name, text in texts.items()}
+
+
+def is_unchanged() -> bool:
+    """Return whether no module of the collection has changed anything or failed in this run."""
+    return not CHANGED.exists()
+
+
+def store_satisfied(host: str, results: Mapping[str, Mapping[str, Any]]) -> None:
+    """Record the results of the requests that a host satisfies, by digest, in place of any earlier ones."""
+    directory = SATISFIED / quote(host, safe="")
+    shutil.rmtree(directory, ignore_errors=True)
+    directory.mkdir(parents=True)
+    for digest, result in results.items():
+        (directory / quote(digest, safe="")).write_text(json.dumps(result), encoding="utf-8")
+
+
+def has_compared(host: str) -> bool:
+    """Return whether store_satisfied has been called for a host."""
+    return (SATISFIED / quote(host, safe="")).exists()
+
+
+def take_satisfied(host: str, digest: str) -> dict[str, Any]:
+    """Remove and return the result of a request, or return an empty dictionary if it is unknown or may be out of date."""
+    path = SATISFIED / quote(host, safe="") / digest
+    if not (is_unchanged() and path.exists() and time.time() - path.stat().st_mtime < SATISFIED_SECONDS):
+        return {}
+    result: dict[str, Any] = json.loads(path.read_text(encoding="utf-8"))
+    path.unlink()
+    return result

@@ -26,6 +26,7 @@ VALKEY = "valkey-cli --no-auth-warning --user admin --pass {valkey_admin}"
 LOCAL = f"{VALKEY} -s /run/valkey-7001/valkey.sock"
 CLUSTER = f"{VALKEY} --tls --cacert {TLS}/ca.crt --cert {TLS}/valkey.pem --key {TLS}/valkey.pem --cluster"
 FIREWALL = "nft --stateless list table inet holdfast"
+GUARD = "/usr/local/lib/holdfast/programs/patroni-guard/patroni_guard.py"
 
 
 @dataclass(frozen=True)
@@ -136,7 +137,22 @@ def test_one_run_repairs_all_drift_and_the_next_needs_few_modules(lab: Lab) -> N
     # Each module execution costs a round trip and a Python process, so their number decides how long a run takes.
     executions = Counter(re.findall(r"^<([\w.-]+)> EXEC .*/usr/bin/python3", converged.stdout, re.MULTILINE))
     assert len(executions) == len(lab.all_hosts)
-    assert max(executions.values()) <= 35, executions
+    assert max(executions.values()) <= 20, executions
+
+
+def test_drift_is_found_when_the_requests_of_the_previous_run_are_compared_together(lab: Lab) -> None:
+    # All of these belong to one task, because the first change of a run makes every later task inspect its host again.
+    drifts = [
+        unit("node1", "patroni-guard", "stop", "is-active"),
+        unit("node2", "patroni-guard", "disable", "is-enabled"),
+        Drift("node3", f"chmod 0666 {GUARD}", f"stat -c %a {GUARD}"),
+    ]
+    assert lab.play("site").changes == {}
+    before = [lab.hosts[drift.host].run(drift.probe).stdout for drift in drifts]
+    for drift in drifts:
+        lab.hosts[drift.host].check_output(drift.change)
+    assert set(lab.play("site").changes) == {"node1", "node2", "node3"}
+    assert [lab.hosts[drift.host].run(drift.probe).stdout for drift in drifts] == before
 
 
 def test_switchover_is_not_drift(lab: Lab) -> None:

@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -79,6 +79,23 @@ class Systemd:
 
     def _run(self, command: list[str], **environment: str) -> tuple[int, str, str]:
         return self._module.run_command(command, environ_update={"LC_ALL": "C", "SYSTEMD_COLORS": "0", **environment})
+
+
+def read_statuses(module: AnsibleModule, names: Sequence[str]) -> dict[str, Status]:
+    """Return the status of several units from a single call, or nothing if systemctl does not describe them all."""
+    command = [
+        module.get_bin_path("systemctl", required=True),
+        "show",
+        "--property=" + ",".join(PROPERTIES),
+        "--",
+        *names,
+    ]
+    code, out, _err = module.run_command(command, environ_update={"LC_ALL": "C"}) if names else (0, "", "")
+    # An empty line separates the units (systemctl(1)).
+    texts, now = out.split("\n\n"), (time.time(), time.clock_gettime(time.CLOCK_MONOTONIC))
+    if code or len(texts) != len(names):
+        return {}
+    return {name: resolved(parse_status(text, *now)) for name, text in zip(names, texts, strict=True)}
 
 
 def reload_manager_for_new_unit(systemd: Systemd, status: Status, check_mode: bool) -> Status:
@@ -159,11 +176,17 @@ def expected(status: Status, plan: Plan, takes_over: bool = False) -> dict[str, 
     return {"state": state, "enabled": enabled}
 
 
-def keep_unit(module: AnsibleModule, options: Mapping[str, Any], defer: Collection[str] = ()) -> dict[str, Any]:
+def keep_unit(
+    module: AnsibleModule,
+    options: Mapping[str, Any],
+    defer: Collection[str] = (),
+    known: Mapping[str, Status] | None = None,
+) -> dict[str, Any]:
     """Reconcile a unit and record the files it has loaded. Raises Refusal and OSError.
 
-    `options` follows the UNIT spec, with defaults for omitted keys. Returns `changed`, `actions`, `reasons`, `state` and `diff`.
-    If the plan has one of the actions in defer, nothing is done and the result has `deferred`.
+    `options` follows the UNIT spec, with defaults for omitted keys. Returns `changed`, `actions`, `reasons`, `state`, `diff` and
+    `is_settled`, which is true if there was nothing to do, to wait for, or to record.
+    If the plan has one of the actions in defer, nothing is done and the result has `deferred`. known has statuses that were just read.
     """
     params = {**{name: option.get("default") for name, option in UNIT.items()}, **options}
     desired = DesiredState(
@@ -174,26 +197,29 @@ def keep_unit(module: AnsibleModule, options: Mapping[str, Any], defer: Collecti
         reload_on=tuple(params["reload_on"]),
         pending=tuple(params["pending"]) if module.check_mode else (),
     )
+
+    def show(name: str) -> Status:
+        return (known or {}).get(name) or Systemd(module, name).show()
+
     systemd = Systemd(module, desired.name)
-    before = reload_manager_for_new_unit(systemd, systemd.show(), module.check_mode)
+    before = reload_manager_for_new_unit(systemd, show(desired.name), module.check_mode)
     refuse_missing(desired, before, module.check_mode)
-    if is_unloaded(before, desired.name) or any(
-        is_unloaded(Systemd(module, name).show(), name) for name in params["starts"]
-    ):
+    if is_unloaded(before, desired.name) or any(is_unloaded(show(name), name) for name in params["starts"]):
         before = replace(before, need_daemon_reload=True)
     files = {path: read_file_state(path) for path in (*desired.restart_on, *desired.reload_on)}
     record = read_record(desired.name)
     plan = make_plan(desired, before, files, record)
     after = before
     if not module.check_mode and set(defer) & set(plan.actions):
-        return {**result(Plan(), before, after, takes_over=False), "deferred": True}
+        return {**result(Plan(), before, after, takes_over=False), "deferred": True, "is_settled": False}
     if not module.check_mode:
         if "restart" in plan.actions and params["guard"]:
             wait_for_guard(module, desired.name, params["guard"], params["guard_timeout"])
         after = carry_out(systemd, plan, before, params["no_block"], params["restart_by"])
         if not (params["no_block"] and is_queued(plan, before, after)):
             write_record(desired.name, make_record(desired, after, files, record))
-    return result(plan, before, after, takes_over=bool(params["restart_by"]))
+    is_settled = not plan.actions and record == make_record(desired, before, files, record)
+    return {**result(plan, before, after, takes_over=bool(params["restart_by"])), "is_settled": is_settled}
 
 
 def result(plan: Plan, before: Status, after: Status, takes_over: bool) -> dict[str, object]:

@@ -20,6 +20,7 @@
       - /etc/apt/preferences.d/holdfast-backports
       - /run/holdfast
       - /run/holdfast-bytecode
+      - /run/holdfast-requests
       - "{{ __host_firewall_kept }}"
       - /etc/systemd/system-preset/10-holdfast.preset
 

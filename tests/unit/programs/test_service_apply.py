@@ -183,10 +183,17 @@ def test_a_program_that_is_not_wished_is_deleted(run: Run, library: Path) -> Non
 def test_a_unit_is_run_once_code_and_settings_are_there(library: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     settings, seen, pending = library / "example.json", [], []
 
-    def keep_unit(_module: object, options: dict[str, Any], _defer: object) -> dict[str, Any]:
+    def keep_unit(_module: object, options: dict[str, Any], *_rest: object) -> dict[str, Any]:
         seen.append((options["name"], options["starts"], said(library), settings.read_text()))
         pending.append(options["pending"])
-        return {"changed": True, "state": "active", "actions": ["restart"], "reasons": [], "diff": {}}
+        return {
+            "changed": True,
+            "state": "active",
+            "actions": ["restart"],
+            "reasons": [],
+            "diff": {},
+            "is_settled": False,
+        }
 
     monkeypatch.setattr(service_apply, "keep_unit", keep_unit)
     monkeypatch.setattr(reconcile, "ids", lambda _desired: (os.geteuid(), os.getegid()))
