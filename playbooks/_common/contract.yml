@@ -35,8 +35,11 @@
       when: inventory_hostname in __contract.used and __identify | default(true)
 
     # Preflight checks must run first to catch a malformed inventory. A restore resolves the inventory after gathering facts.
+    - name: Leave the inventory to be resolved later
+      ansible.builtin.meta: end_play
+      when: __playbook in ['site', 'preflight', 'restore_postgresql']
+
     - name: Resolve the inventory
       ansible.builtin.import_role:
         name: holdfast.persistence.cluster
         tasks_from: resolve.yml
-      when: __playbook not in ['site', 'preflight', 'restore_postgresql']

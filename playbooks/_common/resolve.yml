@@ -16,3 +16,4 @@
     - name: Generate the cluster's secrets
       ansible.builtin.import_role:
         name: holdfast.persistence.cluster
+      run_once: true

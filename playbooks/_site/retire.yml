@@ -7,9 +7,12 @@
   strategy: ansible.builtin.linear
   become: true
   tasks:
+    - name: Skip hosts without removed applications
+      ansible.builtin.meta: end_host
+      when: cluster_plan.applications.obsolete | length == 0
+
     - name: Revoke the credentials of removed applications
       ansible.builtin.include_tasks: tasks/retire.yml
       vars:
         # Require confirmation, because an outdated inventory may omit a new application that has active clients.
         __retire_confirmed: "{{ cluster_plan.applications.retired | length == 0 or __options.confirm_retire == cluster_plan.name }}"
-      when: cluster_plan.applications.obsolete | length > 0

@@ -15,34 +15,9 @@
   changed_when: ansible_check_mode and __etcd_membership.steps | length > 0
   when: cluster_plan.etcd.other_endpoints | length > 0
 
-# A majority without data would bootstrap a second cluster with the same ID, and the remaining members would join it with different keys.
 - name: Check that a new cluster would not replace an existing one
-  any_errors_fatal: true
+  ansible.builtin.include_tasks: bootstrap.yml
   when: not __etcd_membership.cluster_found | default(true)
-  block:
-    - name: Check whether the member has data
-      ansible.builtin.stat:
-        path: "{{ cluster_plan.etcd.data_dir }}/member"
-      register: __etcd_data
-
-    - name: Check whether the member has been in service
-      ansible.builtin.stat:
-        path: "{{ __etcd_mark }}"
-      register: __etcd_served
-
-    - name: Check that members without data would not form a majority
-      ansible.builtin.assert:
-        that: __etcd_empty | length * 2 <= cluster_plan.groups.etcd | length or __etcd_existing | length == 0
-        fail_msg: >-
-          No etcd cluster is running, and {{ __etcd_empty | join(', ') }} have no data. They would create a new cluster without the data of
-          {{ __etcd_existing | join(', ') }}. For a first installation, include every etcd host in the run. Otherwise, see docs/runbooks/etcd-quorum.md.
-        quiet: true
-      vars:
-        __etcd_inspected: "{{ cluster_plan.groups.etcd | map('extract', hostvars) | selectattr('__etcd_served.stat', 'defined') }}"
-        __etcd_empty: "{{ __etcd_inspected | rejectattr('__etcd_data.stat.exists') | map(attribute='inventory_hostname') }}"
-        __etcd_unused: "{{ __etcd_inspected | rejectattr('__etcd_served.stat.exists') | map(attribute='inventory_hostname') }}"
-        # A host that is not in this run may have data, even if it is declared down.
-        __etcd_existing: "{{ cluster_plan.groups.etcd | reject('in', __etcd_empty + __etcd_unused) }}"
 
 - name: Configure and start the members
   vars:

@@ -48,15 +48,19 @@
         only_if: *vip
   register: __haproxy_configured
 
+- name: Finish unless keepalived must be started, reloaded or restarted
+  ansible.builtin.meta: end_role
+  when: __haproxy_configured.deferred | length == 0
+
 # This keeps another host available to take over the virtual IP.
 - name: Restart or reload keepalived on one host at a time
   holdfast.persistence._service:
     units: "{{ __haproxy_configured.deferred }}"
   throttle: 1
-  when: __haproxy_configured.deferred | length > 0 and __haproxy_configured.units['keepalived.service'].state == 'active'
+  when: __haproxy_configured.units['keepalived.service'].state == 'active'
 
 # A new balancer receives no advertisements until the others list it as a peer, and would take the address from its holder.
 - name: Start keepalived
   holdfast.persistence._service:
     units: "{{ __haproxy_configured.deferred }}"
-  when: __haproxy_configured.deferred | length > 0 and __haproxy_configured.units['keepalived.service'].state != 'active'
+  when: __haproxy_configured.units['keepalived.service'].state != 'active'

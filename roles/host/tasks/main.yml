@@ -1,25 +1,10 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Check before writing the rules, because a reboot would load them.
-- name: Verify that the firewall allows the current SSH connection
-  ansible.builtin.include_tasks: connection.yml
-  when: cluster_plan.host.firewall
-
-- name: Manage the package repository defined by host_package_source
-  holdfast.persistence._service:
-    files:
-      - path: /etc/apt/sources.list.d/holdfast.sources
-        content: "{{ cluster_plan.host.package_source }}"
-        only_if: "{{ cluster_plan.host.package_source | length > 0 }}"
-    absent_paths: "{{ [] if cluster_plan.host.package_source else ['/etc/apt/sources.list.d/holdfast.sources'] }}"
-  when: cluster_plan.host.package_source_changed
-
-- name: Add the Valkey package repository
-  ansible.builtin.import_tasks: sources.yml
-
-- name: Install packages and create system users
-  ansible.builtin.include_tasks: packages.yml
-  when: (cluster_plan.host.missing_packages + cluster_plan.host.missing_users) | length > 0 or cluster_plan.host.dpkg_interrupted
+- name: Check the connection and install what is missing
+  ansible.builtin.include_tasks: prepare.yml
+  when: >-
+    cluster_plan.host.firewall or cluster_plan.host.package_source_changed or cluster_plan.host.valkey_source | length > 0
+    or (cluster_plan.host.missing_packages + cluster_plan.host.missing_users) | length > 0 or cluster_plan.host.dpkg_interrupted
 
 - name: Configure the host
   holdfast.persistence._service:
@@ -47,6 +32,8 @@
       - path: /etc/chrony/chrony.conf
         template: chrony.conf.j2
         only_if: "{{ cluster_plan.host.time_sync and cluster_plan.host.time_servers | length > 0 }}"
+    # Only site.yml sets this, because the tasks of other playbooks can modify a host without the collection's modules.
+    compare_saved: "{{ __compare_services | default(false) }}"
     absent_paths: "{{ cluster_plan.host.obsolete_drop_ins + ['/etc/systemd/system-preset/10-holdfast.preset'] }}"
     kernel_settings: "{{ cluster_plan.host.sysctl | combine(cluster_plan.host.hugepages) }}"
     units:
@@ -63,6 +50,13 @@
         defer: [daemon_reload, enable, disable, start, stop, restart, reload]
         only_if: "{{ cluster_plan.host.has_rules or cluster_plan.host.had_rules }}"
   register: __host_configured
+
+- name: Finish unless the firewall rules or the journal need attention
+  ansible.builtin.meta: end_role
+  when:
+    - __host_configured.deferred | length == 0 and not cluster_plan.host.rules_drifted
+    - cluster_plan.host.has_rules or not cluster_plan.host.had_rules
+    - cluster_plan.host.journal_size | int == 0
 
 - name: Report firewall rule drift
   ansible.builtin.debug:

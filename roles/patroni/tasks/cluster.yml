@@ -21,15 +21,9 @@
     group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
   register: __patroni_cluster
 
-- name: cluster | Stop suppressing the alerts for the new member
-  holdfast.persistence._disruption:
-    services: [patroni.service]
-    state: ended
+- name: cluster | Finish setting up a new member
+  ansible.builtin.include_tasks: new_member.yml
   when: __patroni_data.state == 'empty'
-
-- name: cluster | Disable initdb and enable Patroni at boot, now that the cluster has data
-  ansible.builtin.include_tasks: configure.yml
-  when: (__patroni_data.new_cluster or not __patroni_data.has_data) and not ansible_check_mode
 
 - name: cluster | Check that Patroni presents the current certificate
   ansible.builtin.include_tasks: certificate.yml

@@ -14,9 +14,12 @@
     - name: Manage roles and databases
       ansible.builtin.import_tasks: objects.yml
 
+    - name: Finish unless there are logical replication slots
+      ansible.builtin.meta: end_role
+      when: cluster_plan.patroni.logical_slots | length == 0
+
     - name: Manage logical replication slots
       ansible.builtin.include_tasks: slots.yml
-      when: cluster_plan.patroni.logical_slots | length > 0
 
 - name: Report the steps skipped in check mode
   ansible.builtin.debug:

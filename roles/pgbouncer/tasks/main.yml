@@ -28,8 +28,11 @@
         only_if: "{{ __pgbouncer_start | default(true) }}"
   register: __pgbouncer_configured
 
+- name: Finish unless PgBouncer must be reloaded or restarted
+  ansible.builtin.meta: end_role
+  when: __pgbouncer_configured.deferred | length == 0
+
 - name: Reload or gracefully restart PgBouncer on one host at a time
   holdfast.persistence._service:
     units: "{{ __pgbouncer_configured.deferred }}"
   throttle: 1
-  when: __pgbouncer_configured.deferred | length > 0

@@ -46,6 +46,10 @@
     __valkey_primary: "{{ __valkey_sentinel.primary | default('') }}"
   run_once: true
 
+- name: Finish unless an instance was started or must be restarted
+  ansible.builtin.meta: end_role
+  when: __valkey_configured.running and __valkey_restart_steps | length == 0
+
 - name: Restart instances to apply pending settings
   ansible.builtin.include_tasks: rolling_restart.yml
   when: __valkey_restart_steps | length > 0
@@ -54,4 +58,3 @@
 # but a rolling upgrade stops it again.
 - name: Enable automatic rebalancing of primaries
   ansible.builtin.import_tasks: respread.yml
-  when: not __valkey_configured.running or __valkey_restart_steps | length > 0

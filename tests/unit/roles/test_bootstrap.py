@@ -46,6 +46,7 @@ def test_empty_etcd_members_do_not_outvote_one_that_may_have_data(tmp_path: Path
     tasks = yaml.safe_load((ROLES / "etcd/tasks/main.yml").read_text())
     # Everything between the search for a running cluster and the start of the members.
     checks = tasks[1 : [task["name"] for task in tasks].index("Configure and start the members")]
+    (tmp_path / "bootstrap.yml").symlink_to(ROLES / "etcd/tasks/bootstrap.yml")
     hosts, plays = {}, []
     for cluster, states in ETCD_CLUSTERS.items():
         members = {f"{cluster}{number}": state for number, state in enumerate(states)}
