@@ -1,18 +1,21 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How long site.yml takes to install and to converge a cluster, compared with an earlier commit.
+"""How long an installation, site.yml, status.yml and switchover.yml take, compared with an earlier commit.
 
-    tests/bench/convergence.py [--runs 3] [--commit COMMIT] [--hosts 4]
+    tests/bench/convergence.py [--runs 3] [--commit COMMIT] [--hosts 4] [--many-users]
 
 The trees take turns, each with a new lab that has the machine to itself. Additional hosts run Valkey; with them, only the installation
-and a run without changes are measured. Run `make lab lab-down` once beforehand to cache the packages. Prints a Markdown table.
+and a run without changes are measured. Run `make lab lab-down` once beforehand to cache the packages. Each lab starts with
+an empty payload cache, as on a new controller. Prints a Markdown table.
 """
 
 from __future__ import annotations
 
 import argparse
+import os
 import statistics
 import sys
 import tempfile
+import time
 from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import replace
@@ -20,8 +23,14 @@ from pathlib import Path
 from typing import Any
 
 from growth import OWN_HOSTS, grown
-from labs import BASE, Cost, Tree, both_trees, machine, measure, spread
+from labs import Cost, Tree, both_trees, machine, measure, spread
 
+# Release 0.3.
+RELEASE = "1dde22a7"
+# Runs of each short playbook on each lab.
+REPETITIONS = 3
+# Time for the former primary to become a synchronous replica, so that the next switchover finds an idle cluster.
+IDLE_SECONDS = 10
 ONE_OF_EACH = "nothing to change, 1 user and 1 database"
 
 
@@ -48,9 +57,13 @@ def cases(tree: Tree, hosts: int, large_runs: int) -> Iterator[tuple[str, Cost]]
         if hosts > OWN_HOSTS:
             tree.play("molecule/default/create.yml")
         yield "install on bare hosts", site(tree, changes=True)
-        yield "nothing to change", site(tree)
+        yield from (("nothing to change", site(tree)) for _run in range(REPETITIONS))
         if hosts > OWN_HOSTS:
             return
+        yield from (("status.yml", measure(tree, "status")) for _run in range(REPETITIONS))
+        for _run in range(REPETITIONS):
+            time.sleep(IDLE_SECONDS)
+            yield "switchover.yml", measure(tree, "switchover", changes=True)
         yield "add one user", site(tree, changes=True, **objects(2))
         setting: dict[str, Any] = {"pgbouncer_server_lifetime": 601}
         yield "change one PgBouncer setting", site(tree, changes=True, **objects(2), **setting)
@@ -69,8 +82,9 @@ def main() -> None:
     """Measure and print the table."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--runs", type=int, default=3)
-    parser.add_argument("--commit", default=BASE)
+    parser.add_argument("--commit", default=RELEASE)
     parser.add_argument("--hosts", type=int, default=OWN_HOSTS)
+    parser.add_argument("--many-users", action="store_true", help="also compare 300 users with one")
     options = parser.parse_args()
     costs: dict[tuple[str, str], list[Cost]] = defaultdict(list)
     with both_trees(options.commit, "converge") as trees, tempfile.TemporaryDirectory() as directory:
@@ -78,10 +92,13 @@ def main() -> None:
         source.write_text(grown(options.hosts), encoding="utf-8")
         turns = [replace(tree, more=(source,)) for tree in trees] * options.runs
         for turn, tree in enumerate(turns, 1):
-            for case, cost in cases(tree, options.hosts, options.runs if turn == len(turns) else 0):
+            os.environ["ANSIBLE_LOCAL_TEMP"] = f"{directory}/{turn}"
+            for case, cost in cases(
+                tree, options.hosts, options.runs if options.many_users and turn == len(turns) else 0
+            ):
                 print(f"{tree.name}, {case}: {cost}", file=sys.stderr, flush=True)
                 costs[case, tree.name].append(cost)
-    print(f"Medians of {options.runs} runs on {options.hosts} hosts. {machine()}.\n")
+    print(f"Medians from {options.runs} labs of {options.hosts} hosts for each tree. {machine()}.\n")
     print("| run | tree | seconds | ratio | controller CPU seconds | ratio |\n|---|---|---|---|---|---|")
     for (case, name), found in costs.items():
         base = costs.get((case, options.commit)) or costs[ONE_OF_EACH, name]
