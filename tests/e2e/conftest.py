@@ -12,10 +12,22 @@ import pytest
 from support.lab import Lab, eventually
 from support.plugin import HAS_FAILED, LAB_NAME
 from support.servers.event_stores import Server, run_server
-from support.snapshots import INSTALLED, LabManager
+from support.snapshots import INSTALLED, LabManager, Snapshot
 
 # The file whose `shared` tests have changed the running hosts, if any.
 SHARED_BY = pytest.StashKey[Path | None]()
+
+
+def find_snapshot(item: pytest.Item) -> Snapshot:
+    """Return the snapshot that a lab test starts from."""
+    marker = item.get_closest_marker("snapshot")
+    return marker.args[0] if marker else INSTALLED
+
+
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    # Snapshots expire during the full suite, so each one's tests run together, directly after those of its parent.
+    if config.getoption("tier") == "e2e-full":
+        items.sort(key=lambda item: find_snapshot(item).lineage if item.get_closest_marker("lab") else ())
 
 
 @pytest.fixture(scope="session")
@@ -41,14 +53,13 @@ def lab(request: pytest.FixtureRequest, lab_manager: LabManager) -> Iterator[Lab
 
     The next test gets the same hosts only if this one passes and is marked `nondestructive`, or if both are `shared` in one file.
     """
-    marker = request.node.get_closest_marker("snapshot")
     request.node.stash[LAB_NAME] = lab_manager.name
     shared = request.path if request.node.get_closest_marker("shared") else None
     if request.config.stash.get(SHARED_BY, None) not in (None, shared):
         lab_manager.invalidate()
     request.config.stash[SHARED_BY] = shared
     with mock.patch.dict(os.environ):
-        yield lab_manager.provide(marker.args[0] if marker else INSTALLED)
+        yield lab_manager.provide(find_snapshot(request.node))
     if request.node.stash.get(HAS_FAILED, False) or not (shared or request.node.get_closest_marker("nondestructive")):
         lab_manager.invalidate()
 

@@ -3,12 +3,15 @@
 
 from __future__ import annotations
 
+import pytest
 from support import backups
 from support.backups import job
 from support.callers import RECORDER, SHADOWS, TABLE, callers
 from support.lab import Lab
 from support.servers.event_stores import DATA, without_rows
+from support.snapshots import POSTGRESQL
 
+pytestmark = pytest.mark.snapshot(POSTGRESQL)
 STORE = (DATA / "marten-9.58.0/guid.sql").read_text()
 
 

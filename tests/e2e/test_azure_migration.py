@@ -19,6 +19,7 @@ from support.servers import azurite, object_stores
 from support.servers.azure_journal import SETS
 from support.servers.event_stores import DATA, JOURNALS, Server, without_rows
 from support.servers.run_module import fail_module, run_module, start
+from support.snapshots import POSTGRESQL
 
 Options = dict[str, Any]
 
@@ -73,6 +74,7 @@ def with_signature(options: Options, hours: int) -> Options:
     }
 
 
+@pytest.mark.snapshot(POSTGRESQL)
 @pytest.mark.dotnet
 def test_playbook_migrates_a_journal_to_the_cluster(lab: Lab, account: dict[str, Options], tmp_path: Path) -> None:
     tables = without_rows((DATA / "akka-sql-1.5.73/postgresql-prefixes.sql").read_text())

@@ -17,6 +17,7 @@ from support.backups import DIRECTORY, REPOSITORY, job, pgbackrest
 from support.lab import Lab, eventually, segment_number
 from support.ledger import Ledger
 from support.playbook import seeded_random
+from support.snapshots import POSTGRESQL
 
 KILLS = int(os.environ.get("HOLDFAST_KILLS", "10"))
 # How long the repository is unavailable or full, under load.
@@ -132,6 +133,7 @@ def assert_no_gap(lab: Lab) -> None:
     assert set(range(first, max(numbers) + 1)) - numbers == set()
 
 
+@pytest.mark.snapshot(POSTGRESQL)
 @pytest.mark.nondestructive
 @pytest.mark.usefixtures("stopped_schedule")
 def test_backups_come_from_a_standby_and_continue_after_a_switchover(lab: Lab) -> None:
@@ -146,6 +148,7 @@ def test_backups_come_from_a_standby_and_continue_after_a_switchover(lab: Lab) -
     assert_no_gap(lab)
 
 
+@pytest.mark.snapshot(POSTGRESQL)
 @pytest.mark.nondestructive
 @pytest.mark.usefixtures("stopped_schedule")
 def test_switchover_during_a_backup_leaves_no_partial_backup(lab: Lab) -> None:
@@ -171,6 +174,7 @@ def test_switchover_during_a_backup_leaves_no_partial_backup(lab: Lab) -> None:
     assert_no_gap(lab)
 
 
+@pytest.mark.snapshot(POSTGRESQL)
 @pytest.mark.parametrize("during", [False, True], ids=["between backups", "during a backup"])
 @pytest.mark.shared
 def test_backup_job_follows_a_failover(lab: Lab, during: bool) -> None:
@@ -200,6 +204,7 @@ def kill_after(lab: Lab, seconds: float, *arguments: str) -> None:
     lab.backup.run(f"systemctl kill --signal=KILL {UNIT}; systemctl stop {UNIT}")
 
 
+@pytest.mark.snapshot(POSTGRESQL)
 @pytest.mark.parametrize(
     ("engine", "arguments"),
     [("logical", job("logical", sections=["full", "globals"])), ("postgresql", job("pgbackrest", type="full"))],
@@ -217,6 +222,7 @@ def test_killed_backups_are_not_listed(lab: Lab, engine: str, arguments: tuple[s
     assert partial_directories(lab) == []
 
 
+@pytest.mark.snapshot(POSTGRESQL)
 def test_killed_prunes_delete_only_expired_backups(lab: Lab) -> None:
     random, dump = seeded_random(), job("logical", sections=["globals"])
     for _backup in range(KILLS):
@@ -280,18 +286,21 @@ def add_space(lab: Lab, mebibytes: int = 2048) -> None:
     lab.backup.check_output(f"mount -o remount,size={size + mebibytes}m /srv/small")
 
 
+@pytest.mark.snapshot(POSTGRESQL)
 @pytest.mark.shared
 def test_archive_catches_up_after_the_repository_was_unavailable(lab: Lab) -> None:
     lab.backup.check_output("systemctl stop pgbackrest-server")
     assert_archive_catches_up(lab, lambda: lab.backup.check_output("systemctl start pgbackrest-server"))
 
 
+@pytest.mark.snapshot(POSTGRESQL)
 def test_archive_catches_up_after_the_repository_was_full(lab: Lab) -> None:
     limit_space(lab, REPOSITORY, 2)
     assert "free" in backups.error(lab, "now", "--engines", "postgresql", "--type", "full")
     assert_archive_catches_up(lab, lambda: add_space(lab))
 
 
+@pytest.mark.snapshot(POSTGRESQL)
 def test_dump_to_a_full_disk_fails_and_leaves_nothing(lab: Lab) -> None:
     dump = job("logical", databases=["orderdb"], sections=["full"])
     # The estimate of the space comes from the previous dump, which does not include the large object.
@@ -309,6 +318,7 @@ def test_dump_to_a_full_disk_fails_and_leaves_nothing(lab: Lab) -> None:
     backups.run(lab, *dump)
 
 
+@pytest.mark.snapshot(POSTGRESQL)
 @pytest.mark.nondestructive
 def test_schedule_is_validated_and_then_replaced(lab: Lab) -> None:
     def timers() -> set[str]:
@@ -338,6 +348,7 @@ def critical_rules(lab: Lab) -> set[str]:
     return {finding["rule"] for finding in backups.run(lab, "catalog")["findings"] if finding["severity"] == "critical"}
 
 
+@pytest.mark.snapshot(POSTGRESQL)
 def test_missing_backup_and_missing_wal_are_reported(lab: Lab) -> None:
     switch = "SELECT pg_walfile_name(pg_switch_wal()) FROM pg_logical_emit_message(false, 'test', '')"
     segment = lab.sql(switch)
@@ -352,6 +363,7 @@ def test_missing_backup_and_missing_wal_are_reported(lab: Lab) -> None:
     assert critical_rules(lab) == set()
 
 
+@pytest.mark.snapshot(POSTGRESQL)
 def test_last_backup_without_checksum_errors_is_kept(lab: Lab) -> None:
     (clean,) = (backup["label"] for backup in physical_backups(lab))
     path = lab.sql("CREATE TABLE damaged AS SELECT 1 AS number; SELECT pg_relation_filepath('damaged')", "orderdb")
@@ -367,6 +379,7 @@ def test_last_backup_without_checksum_errors_is_kept(lab: Lab) -> None:
     assert critical_rules(lab) == {"backup_checksum_errors"}
 
 
+@pytest.mark.snapshot(POSTGRESQL)
 def test_failing_repository_does_not_stop_the_next_one(lab: Lab) -> None:
     second = {"name": "second", "type": "host", "path": "/srv/second", "encrypt": False}
     repositories = [{"name": "main", "type": "host"}, second]

@@ -12,7 +12,9 @@ import pytest
 from support.lab import Lab, eventually
 from support.ledger import Ledger
 from support.playbook import Run
+from support.snapshots import POSTGRESQL
 
+pytestmark = pytest.mark.snapshot(POSTGRESQL)
 # Requires more than the 16384 file descriptors that the default of 1000 clients gets.
 CLIENTS = 9000
 # Outlasts the playbook on any machine; the test cancels it.

@@ -14,7 +14,7 @@ from support import backups, workload
 from support.lab import Lab
 from support.servers import object_stores
 from support.sites import MOUNT, staging_host
-from support.snapshots import create_hosts
+from support.snapshots import POSTGRESQL, create_hosts
 
 DIGEST = f"tar --create --numeric-owner --sort=name --directory={MOUNT} . | sha256sum"
 IDENTIFIER = "SELECT system_identifier FROM pg_control_system()"
@@ -75,6 +75,7 @@ def test_clone_leaves_the_source_unchanged(lab: Lab) -> None:
     workload.check(clone, "critical")
 
 
+@pytest.mark.snapshot(POSTGRESQL)
 def test_bad_requests_failed_sql_and_refresh(lab: Lab) -> None:
     target, password = add_customers(lab), lab.secret("postgresql_user_orderuser")
     backwards = {"cluster_name": "staging", "type": "disk", "path": MOUNT, "passphrase": "never used"}

@@ -12,6 +12,7 @@ from support import backups, workload
 from support.extensions import CASES, record, verify
 from support.lab import Lab, eventually
 from support.sites import staging_host
+from support.snapshots import POSTGRESQL
 
 
 def declare(lab: Lab, names: Collection[str], inventory: Path) -> Lab:
@@ -45,6 +46,7 @@ def test_pgvector_survives_a_failover_and_a_drill(lab: Lab, tmp_path: Path) -> N
     drill(lab, ["vector"])
 
 
+@pytest.mark.snapshot(POSTGRESQL)
 def test_every_extension_survives_every_operation(lab: Lab, tmp_path: Path) -> None:
     undeclared, lab = lab, declare(lab, CASES, tmp_path / "lab.json")
     done = lab.play("site", "--tags=host,patroni")

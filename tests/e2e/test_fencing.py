@@ -14,8 +14,10 @@ from support.faults.targets import FaultTargets, Machine, await_true
 from support.lab import Lab, eventually
 from support.ledger import Ledger
 from support.power import CALLER, PowerSwitch
+from support.snapshots import POSTGRESQL
 from support.workload import refused
 
+pytestmark = pytest.mark.snapshot(POSTGRESQL)
 RUNS = int(os.environ.get("HOLDFAST_FENCINGS", "5"))
 TTL_SECONDS = 20.0
 MARGIN_SECONDS = 8.0

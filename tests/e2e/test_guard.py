@@ -11,8 +11,10 @@ from support.faults import breakage, catalogue
 from support.faults.targets import Machine, await_true
 from support.lab import Lab, eventually
 from support.ledger import Ledger
+from support.snapshots import POSTGRESQL
 from support.workload import unchanged
 
+pytestmark = pytest.mark.snapshot(POSTGRESQL)
 # The time that docs/guard.md allows for Patroni's failover and the balancers, after the guard has stopped the server.
 FAILOVER_SECONDS = 8.0
 MARGIN_SECONDS = 4.0

@@ -7,7 +7,11 @@ import http.client
 import time
 from contextlib import closing
 
+import pytest
 from support.lab import Lab, eventually
+from support.snapshots import POSTGRESQL
+
+pytestmark = pytest.mark.snapshot(POSTGRESQL)
 
 
 def health(lab: Lab) -> dict[str, int]:

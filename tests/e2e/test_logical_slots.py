@@ -14,8 +14,9 @@ import pytest
 from support import backups, workload
 from support.lab import Lab, eventually
 from support.ledger import READ_WRITE_PORT, Ledger
+from support.snapshots import POSTGRESQL
 
-pytestmark = pytest.mark.shared
+pytestmark = [pytest.mark.snapshot(POSTGRESQL), pytest.mark.shared]
 SLOT = {"name": "ledger", "database": "orderdb", "plugin": "test_decoding"}
 STORE = {"name": "orders", "database": "orderdb", "cdc": True}
 SLOTS = "SELECT slot_name FROM pg_replication_slots WHERE slot_type = 'logical' ORDER BY 1"

@@ -18,7 +18,7 @@ import pytest
 from support import INVENTORIES, TLS
 from support.lab import Lab, eventually
 from support.pgbench import Pgbench
-from support.snapshots import create_hosts
+from support.snapshots import POSTGRESQL, create_hosts
 from support.workload import refused, unchanged
 
 NODES = ["node1", "node2", "node3"]
@@ -181,6 +181,7 @@ def listing(lab: Lab) -> str:
     return str(lab.hosts["node1"].check_output(LIST))
 
 
+@pytest.mark.snapshot(POSTGRESQL)
 @pytest.mark.shared
 def test_module_pauses_and_resumes(lab: Lab, replica: Member) -> None:
     assert replica.run("--check", state="paused")["changed"]
@@ -193,6 +194,7 @@ def test_module_pauses_and_resumes(lab: Lab, replica: Member) -> None:
     assert not replica.run(state="resumed")["changed"]
 
 
+@pytest.mark.snapshot(POSTGRESQL)
 @pytest.mark.shared
 def test_module_sets_and_removes_tags(lab: Lab, replica: Member) -> None:
     assert replica.run("--check", state="tagged", tags={"nofailover": True})["changed"]
@@ -205,6 +207,7 @@ def test_module_sets_and_removes_tags(lab: Lab, replica: Member) -> None:
     lab.play("site", "--tags", "patroni", "--check")
 
 
+@pytest.mark.snapshot(POSTGRESQL)
 @pytest.mark.shared
 def test_module_restarts_reloads_and_reinitializes(lab: Lab, replica: Member, tmp_path: Path) -> None:
     before = replica.run("--check", state="restarted")

@@ -20,8 +20,10 @@ from support.faults.targets import Machine
 from support.lab import Lab
 from support.playbook import seeded_random
 from support.servers import object_stores
+from support.snapshots import POSTGRESQL
 from testinfra.host import Host
 
+pytestmark = pytest.mark.snapshot(POSTGRESQL)
 KILLS = int(os.environ.get("HOLDFAST_KILLS", "10"))
 CA = "/etc/holdfast/object-stores.pem"
 BACKUPS = "/var/lib/holdfast/backup"

@@ -3,8 +3,11 @@
 
 from __future__ import annotations
 
+import pytest
 from support.lab import Lab, eventually
+from support.snapshots import POSTGRESQL
 
+pytestmark = pytest.mark.snapshot(POSTGRESQL)
 DATA = "/var/lib/postgresql/17/lab"
 PATRONICTL = "patronictl -c /etc/patroni/config.yml"
 SIGNAL = "systemctl kill --signal={} patroni"

@@ -16,7 +16,7 @@ from support.backups import REPOSITORY
 from support.lab import Lab, eventually
 from support.ledger import Ledger
 from support.playbook import Run, seeded_random
-from support.snapshots import wait_until_booted
+from support.snapshots import POSTGRESQL, wait_until_booted
 
 KILLS = int(os.environ.get("HOLDFAST_KILLS", "10"))
 DATA = "/var/lib/postgresql/17/lab"
@@ -156,6 +156,7 @@ def test_rollback_after_a_failed_probe(lab: Lab) -> None:
     assert_recoverable(lab)
 
 
+@pytest.mark.snapshot(POSTGRESQL)
 def test_restore_to_an_lsn_on_a_mount_point_with_a_tablespace(lab: Lab) -> None:
     for name in sorted(lab.hosts, key=lab.leader().__eq__):
         lab.hosts[name].check_output(
@@ -177,6 +178,7 @@ def test_restore_to_an_lsn_on_a_mount_point_with_a_tablespace(lab: Lab) -> None:
     assert [name for name, host in lab.hosts.items() if host.run("ls -d /srv/space.*").rc == 0] == []
 
 
+@pytest.mark.snapshot(POSTGRESQL)
 def test_delta_restore_to_a_transaction(lab: Lab) -> None:
     variables = {**create_target(lab, "xid"), "restore_delta": True}
     assert "there is no rollback" in restore(lab, expect="failure", **variables).failures
@@ -185,6 +187,7 @@ def test_delta_restore_to_a_transaction(lab: Lab) -> None:
     assert [name for name, host in lab.hosts.items() if host.run(f"ls -d {DATA}.*").rc == 0] == []
 
 
+@pytest.mark.snapshot(POSTGRESQL)
 def test_restore_to_a_name_while_a_host_is_down(lab: Lab) -> None:
     variables = create_target(lab, "name")
     dead = next(name for name in reversed(lab.hosts) if name != lab.leader())
@@ -197,6 +200,7 @@ def test_restore_to_a_name_while_a_host_is_down(lab: Lab) -> None:
     assert_rows(lab, "before")
 
 
+@pytest.mark.snapshot(POSTGRESQL)
 def test_lost_data_directories(lab: Lab) -> None:
     create_target(lab)
     lose_data(lab)
@@ -205,6 +209,7 @@ def test_lost_data_directories(lab: Lab) -> None:
     assert_recoverable(lab)
 
 
+@pytest.mark.snapshot(POSTGRESQL)
 def test_new_hosts_with_an_intact_repository(lab: Lab) -> None:
     create_target(lab)
     backups.pgbackrest(lab, "check")
@@ -219,6 +224,7 @@ def test_new_hosts_with_an_intact_repository(lab: Lab) -> None:
     lab.play("check")
 
 
+@pytest.mark.snapshot(POSTGRESQL)
 def test_new_cluster_does_not_bury_the_backups_of_the_old_one(lab: Lab) -> None:
     def systems() -> set[str]:
         physical = [one for one in backups.run(lab, "catalog")["backups"] if one["engine"] == "postgresql"]
@@ -241,6 +247,7 @@ def test_new_cluster_does_not_bury_the_backups_of_the_old_one(lab: Lab) -> None:
     assert systems() == {old}
 
 
+@pytest.mark.snapshot(POSTGRESQL)
 def test_restore_to_before_a_rotation_of_passwords_and_certificates(lab: Lab) -> None:
     variables = create_target(lab)
     previous = rotate_passwords(lab)
@@ -250,6 +257,7 @@ def test_restore_to_before_a_rotation_of_passwords_and_certificates(lab: Lab) ->
     assert_passwords(lab, previous)
 
 
+@pytest.mark.snapshot(POSTGRESQL)
 def test_stopped_former_primary_does_not_decide_the_timeline(lab: Lab) -> None:
     first = next(iter(lab.hosts))
     if lab.leader() != first:
@@ -262,6 +270,7 @@ def test_stopped_former_primary_does_not_decide_the_timeline(lab: Lab) -> None:
     assert_rows(lab, "before", "after")
 
 
+@pytest.mark.snapshot(POSTGRESQL)
 def test_restore_whose_backup_failed_is_reported_and_not_resumed_silently(lab: Lab) -> None:
     lab.sql("CREATE ROLE removed LOGIN PASSWORD 'revoked after the target'")
     variables = create_target(lab)
@@ -288,6 +297,7 @@ def test_restore_whose_backup_failed_is_reported_and_not_resumed_silently(lab: L
     assert "[operation_unfinished]" not in lab.play("check", expect="any").stdout
 
 
+@pytest.mark.snapshot(POSTGRESQL)
 def test_overridden_archive_command_is_reported(lab: Lab) -> None:
     back_up(lab)
     replica = next(name for name in lab.hosts if name != lab.leader())
@@ -334,6 +344,7 @@ def kill(lab: Lab, random: Random, longest: float, variables: dict[str, Any]) ->
     return not interrupted.finished
 
 
+@pytest.mark.snapshot(POSTGRESQL)
 def test_killed_restore_resumes(lab: Lab) -> None:
     random, kills = seeded_random(), 0
     # Kills must fall within a restore, whose duration depends on the machine.
@@ -403,6 +414,7 @@ class LabCluster:
         return {"restore_type": "time" if target else "latest", "restore_target": target}
 
 
+@pytest.mark.snapshot(POSTGRESQL)
 @pytest.mark.parametrize("seed", range(5))
 def test_random_operations_match_the_model(lab: Lab, seed: int) -> None:
     print(restore_model.run(LabCluster(lab), seed, 8))

@@ -11,6 +11,7 @@ from support import backups
 from support.backups import DIRECTORY, REPOSITORY
 from support.lab import Lab
 from support.servers import valkey_load
+from support.snapshots import POSTGRESQL
 
 METRICS = "/var/lib/prometheus/node-exporter/holdfast_backup.prom"
 FLIP_A_BIT = """
@@ -70,6 +71,7 @@ def test_corrupt_backup_is_reported(lab: Lab, engine: str, files: str, message: 
     assert f"{metric} 0" in lab.backup.file(METRICS).content_string
 
 
+@pytest.mark.snapshot(POSTGRESQL)
 def test_extension_that_the_backup_host_lacks_fails_the_drill(lab: Lab) -> None:
     install = "apt-get install --yes --no-install-recommends postgresql-17-pgvector"
     restore: dict[str, Any] = {"restore_database": "orderdb", "restore_into": "copy", "restore_source": "physical"}

@@ -10,6 +10,7 @@ import pytest
 from support import backups
 from support.backups import DIRECTORY, job
 from support.lab import Lab
+from support.snapshots import POSTGRESQL
 
 ROWS = 20000
 CREATE = f"""
@@ -64,6 +65,7 @@ def test_database_is_replaced_only_on_request(lab: Lab, original: str) -> None:
     lab.sql("DROP DATABASE shop WITH (FORCE)")
 
 
+@pytest.mark.snapshot(POSTGRESQL)
 def test_database_is_restored_under_another_name_without_leaking_the_password(lab: Lab, original: str) -> None:
     backups.run(lab, *job("logical", databases=["shop"]))
     lab.play("restore_logical", "--check", restore_database="shop", restore_into="copy")
@@ -80,6 +82,7 @@ def test_database_is_restored_under_another_name_without_leaking_the_password(la
         assert host.run(f"grep -rl {password} /var/log /etc /root /tmp").stdout == ""
 
 
+@pytest.mark.snapshot(POSTGRESQL)
 def test_schema_data_and_roles_are_restored_separately(lab: Lab, original: str) -> None:
     backups.run(lab, *job("logical", databases=["shop"], sections=["schema", "data", "globals"]))
     for kind in ("schema", "data"):
@@ -89,6 +92,7 @@ def test_schema_data_and_roles_are_restored_separately(lab: Lab, original: str) 
     lab.connect().close()
 
 
+@pytest.mark.snapshot(POSTGRESQL)
 def test_restored_roles_keep_the_passwords_of_the_inventory(lab: Lab) -> None:
     lab.sql("CREATE ROLE clerk LOGIN; ALTER ROLE orderuser PASSWORD 'before the rotation'")
     backups.run(lab, *job("logical", sections=["globals"], source="primary"))
@@ -102,6 +106,7 @@ def test_restored_roles_keep_the_passwords_of_the_inventory(lab: Lab) -> None:
     lab.connect().close()
 
 
+@pytest.mark.snapshot(POSTGRESQL)
 @pytest.mark.usefixtures("original")
 def test_database_is_restored_to_a_time_from_a_physical_backup(lab: Lab) -> None:
     def restore(target: str, **options: Any) -> str:
@@ -119,6 +124,7 @@ def test_database_is_restored_to_a_time_from_a_physical_backup(lab: Lab) -> None
     assert "No backup ended before" in restore("2001-01-01 00:00:00+00:00", expect="failure")
 
 
+@pytest.mark.snapshot(POSTGRESQL)
 def test_modified_dump_is_rejected(lab: Lab) -> None:
     (label,) = backups.run(lab, *job("logical", sections=["globals"]))["labels"]["logical"]
     lab.backup.check_output(f"sed -i 's/LOGIN/NOLOG/' {DIRECTORY}/logical/{label}/globals.sql")

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 from support.lab import Lab
+from support.snapshots import POSTGRESQL
 
 PRIVATE = "customer@example.net"
 
@@ -34,6 +35,7 @@ def test_slow_query_and_blocked_session_are_shown_without_parameters(lab: Lab, t
     assert re.search(r"patroni_workload +oltp", status)
 
 
+@pytest.mark.snapshot(POSTGRESQL)
 def test_logs_are_limited(lab: Lab) -> None:
     lab.play("site", "--tags=host", host_journal_size=96)
     host, log = lab.hosts[lab.leader()], "/var/log/pgbackrest/large.log"

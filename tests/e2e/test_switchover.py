@@ -13,8 +13,10 @@ from support.lab import Lab, eventually
 from support.ledger import Ledger
 from support.pgbench import Pgbench
 from support.playbook import seeded_random
+from support.snapshots import POSTGRESQL
 from testinfra.host import Host
 
+pytestmark = pytest.mark.snapshot(POSTGRESQL)
 RUNS = int(os.environ.get("HOLDFAST_SWITCHOVERS", "20"))
 KILLS = int(os.environ.get("HOLDFAST_SWITCHOVER_KILLS", "10"))
 CONSOLE = "runuser -u pgbouncer -- psql -XAt -h /run/postgresql -p 6432 -U pgbouncer -c %s pgbouncer"

@@ -16,6 +16,7 @@ from support import newer_packages
 from support.lab import Lab, eventually
 from support.pgbench import Pgbench
 from support.playbook import seeded_random
+from support.snapshots import POSTGRESQL
 from support.workload import unchanged
 
 PACKAGES = {
@@ -92,6 +93,7 @@ def assert_check_mode_reports_upgrades_and_restarts(lab: Lab) -> None:
     assert lab.leader() == leader
 
 
+@pytest.mark.snapshot(POSTGRESQL)
 def test_unhealthy_member_stops_the_update_before_any_change(lab: Lab) -> None:
     offer(lab, PACKAGES["patroni.service"])
     before = processes(lab)
@@ -146,6 +148,7 @@ def test_rolling_update_of_all_tiers_causes_no_errors(lab: Lab) -> None:
     unchanged(lab)
 
 
+@pytest.mark.snapshot(POSTGRESQL)
 def test_interrupted_update_resumes(lab: Lab) -> None:
     """The playbook is killed at random points, which can fall between a package upgrade and its restart."""
     offer(lab, ["etcd-server", "etcd-client", "postgresql-17"])
@@ -165,6 +168,7 @@ def test_interrupted_update_resumes(lab: Lab) -> None:
     assert lab.play(*update).changes == {}
 
 
+@pytest.mark.snapshot(POSTGRESQL)
 @pytest.mark.parametrize("difference", [10, -10], ids=["increase", "decrease"])
 @pytest.mark.shared
 def test_rolling_restart_applies_max_connections(lab: Lab, difference: int) -> None:

@@ -19,28 +19,15 @@ import pytest
 import valkey
 from support import INVENTORIES
 from support.lab import Lab, eventually
-from support.readiness import VALKEY_PORTS, valkey_cli, wait_for_valkey
+from support.readiness import VALKEY_PORTS, valkey_cli
 from support.servers import valkey_load
-from support.snapshots import Snapshot, create_hosts, wait_until_booted
+from support.snapshots import VALKEY, VALKEY_KEYS, create_hosts
 
-KEYS = 2000
 FOURTH_HOST = INVENTORIES / "valkey_grown"
 # How long clients may see errors after a host fails: cluster-node-timeout, the election, and the client's timeout.
 FAILOVER_SECONDS = 5.0 + 2.0 + valkey_load.TIMEOUT
 
 
-def install_valkey(lab: Lab) -> None:
-    create_hosts(lab)
-    lab.play("site")
-
-
-def wait_and_load_keys(lab: Lab) -> None:
-    wait_until_booted(lab)
-    wait_for_valkey(lab)
-    valkey_load.fill(7001, KEYS, 0, lab.valkey_login)
-
-
-VALKEY = Snapshot("valkey", prepare=install_valkey, ready=wait_and_load_keys, inventories=(INVENTORIES / "valkey",))
 pytestmark = pytest.mark.snapshot(VALKEY)
 
 
@@ -92,13 +79,13 @@ def print_statistics(load: valkey_load.Load) -> None:
 @contextmanager
 def client(lab: Lab) -> Iterator[None]:
     """Run a client during the block, and assert that it sees no error and loses nothing."""
-    with valkey_load.Load(7001, KEYS, lab.valkey_login) as load:
+    with valkey_load.Load(7001, VALKEY_KEYS, lab.valkey_login) as load:
         yield
     print_statistics(load)
     assert load.seen["errors"] == []
     assert load.seen["wrong"] == []
     assert load.seen["operations"] > 100
-    assert valkey_load.missing(7001, KEYS, 0, lab.valkey_login) == []
+    assert valkey_load.missing(7001, VALKEY_KEYS, 0, lab.valkey_login) == []
 
 
 @contextmanager
@@ -150,7 +137,7 @@ def test_old_password_is_valid_until_the_rotation_finishes(lab: Lab) -> None:
         with client(lab):
             lab.play("rotate_passwords", "--tags", "valkey")
         assert lab.valkey_login["password"] != old["password"]
-        with valkey_load.Load(7001, KEYS, old) as late:
+        with valkey_load.Load(7001, VALKEY_KEYS, old) as late:
             assert_converged(lab)
         assert late.seen["errors"] == []
         with client(lab):
@@ -192,7 +179,7 @@ def test_failed_host_is_replaced(lab: Lab) -> None:
     assert "is still a running cluster member" in rejected.stdout
     lost = {line.split()[0] for line in nodes(lab) if f" {lab.addresses['node3']}:" in line}
     assert len(lost) == 2
-    with valkey_load.Load(7001, KEYS, lab.valkey_login) as load:
+    with valkey_load.Load(7001, VALKEY_KEYS, lab.valkey_login) as load:
         time.sleep(2)
         killed = time.time()
         subprocess.run(["docker", "rm", "--force", f"{lab.name}-node3"], check=True, capture_output=True)
@@ -201,7 +188,7 @@ def test_failed_host_is_replaced(lab: Lab) -> None:
     print_statistics(load)
     assert [when for when in load.seen["error_times"] if not killed <= when <= killed + FAILOVER_SECONDS] == []
     assert [when for when in load.seen["wrong_times"] if not killed - 1 <= when <= killed + FAILOVER_SECONDS] == []
-    assert valkey_load.missing(7001, KEYS, 0, lab.valkey_login) == []
+    assert valkey_load.missing(7001, VALKEY_KEYS, 0, lab.valkey_login) == []
     current = nodes(lab)
     assert len(current) == 6
     assert lost.isdisjoint(line.split()[0] for line in current)

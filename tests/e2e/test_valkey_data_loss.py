@@ -8,7 +8,9 @@ from functools import partial
 import pytest
 from support.lab import Lab, eventually
 from support.readiness import VALKEY_PORTS, retry, valkey_cli
+from support.snapshots import VALKEY
 
+pytestmark = pytest.mark.snapshot(VALKEY)
 # Each entry runs in the data directory, between a clean stop and the next start.
 DAMAGE = {"reverted": "find . -mindepth 1 -delete; cp -a /tmp/older/. .", "deleted": "find . -mindepth 1 -delete"}
 

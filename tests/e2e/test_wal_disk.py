@@ -3,8 +3,11 @@
 
 from __future__ import annotations
 
+import pytest
 from support.lab import Lab
+from support.snapshots import POSTGRESQL
 
+pytestmark = pytest.mark.snapshot(POSTGRESQL)
 DISK = "/srv/wal"
 PATRONICTL = "patronictl --config-file /etc/patroni/config.yml"
 

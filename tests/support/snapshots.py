@@ -21,9 +21,11 @@ from typing import Any, TypeVar
 
 import docker
 
-from support import INVENTORY, ROOT
+from support import INVENTORIES, INVENTORY, ROOT
 from support.disks import Disk, disk_of
 from support.lab import Lab
+from support.readiness import wait_for_valkey
+from support.servers import valkey_load
 
 Item = TypeVar("Item")
 
@@ -43,6 +45,8 @@ DEFAULTS = {
     "HOLDFAST_VALKEY_MODE": "",
 }
 PRIMARY = "psql -XAtU postgres -c 'SELECT NOT pg_is_in_recovery()'"
+# The number of keys that tests find in the VALKEY snapshot.
+VALKEY_KEYS = 2000
 # OverlayFS cannot rename a directory that comes from an image (EXDEV), as restores and upgrades do with data directories.
 # The first boot from a snapshot therefore copies them into the container's own layer.
 MARKER = "/var/lib/lab-snapshot"
@@ -82,6 +86,17 @@ def wait_until_booted(lab: Lab) -> None:
     _parallel(lambda host: host.check_output("timeout 180 sh -c %s", script), lab.all_hosts.values())
 
 
+def _install_valkey(lab: Lab) -> None:
+    create_hosts(lab)
+    lab.play("site")
+
+
+def _wait_and_load_keys(lab: Lab) -> None:
+    wait_until_booted(lab)
+    wait_for_valkey(lab)
+    valkey_load.fill(7001, VALKEY_KEYS, 0, lab.valkey_login)
+
+
 @dataclass(frozen=True)
 class Snapshot:
     """A state of the lab that tests can start from.
@@ -104,6 +119,11 @@ class Snapshot:
         """The environment of everything that runs against this state."""
         return {**(self.parent.variables if self.parent else DEFAULTS), **self.environment}
 
+    @property
+    def lineage(self) -> tuple[str, ...]:
+        """The names of the snapshots that this one is built from, followed by its own."""
+        return (*(self.parent.lineage if self.parent else ()), self.name)
+
     def fingerprint(self) -> str:
         """Return a digest of everything in the checkout that the state is built from."""
         sources = [*(ROOT / source for source in SOURCES), *self.inventories, Path(inspect.getfile(self.prepare))]
@@ -119,6 +139,8 @@ class Snapshot:
 BARE = Snapshot("bare", prepare=create_hosts, ready=wait_until_booted)
 INSTALLED = Snapshot("installed")
 MONITORED = Snapshot("monitored", environment={"HOLDFAST_MONITORING": "1"})
+POSTGRESQL = Snapshot("postgresql", inventories=(INVENTORIES / "postgresql",))
+VALKEY = Snapshot("valkey", prepare=_install_valkey, ready=_wait_and_load_keys, inventories=(INVENTORIES / "valkey",))
 
 
 class LabManager:

@@ -176,7 +176,7 @@ class FaultTargets:
     @cached_property
     def secrets(self) -> dict[str, str]:
         """Environment variables with admin credentials for etcdctl and valkey-cli."""
-        valkey = self.secret("valkey_admin")
+        valkey = self.secret("valkey_admin") if "VALKEY_HOST" in self.environment else ""
         return {
             "ETCDCTL_USER": f"root:{self.secret('etcd_root')}",
             "VALKEYCLI_AUTH": valkey,
