@@ -4,7 +4,6 @@
 from __future__ import annotations
 
 import datetime
-import os
 import random
 import time
 from collections.abc import Iterator
@@ -14,7 +13,7 @@ from typing import Any
 import pytest
 from support import dotnet
 from support.lab import Lab
-from support.playbook import seeded_random
+from support.playbook import KILLS, seeded_random
 from support.servers import azurite, object_stores
 from support.servers.azure_journal import SETS
 from support.servers.event_stores import DATA, JOURNALS, Server, without_rows
@@ -23,7 +22,6 @@ from support.snapshots import POSTGRESQL
 
 Options = dict[str, Any]
 
-KILLS = int(os.environ.get("HOLDFAST_KILLS", "10"))
 GRANT_TABLES = (
     "SELECT format('ALTER TABLE %I.%I OWNER TO orderuser;', schemaname, tablename) FROM pg_tables "
     "WHERE schemaname IN ('akka_journal', 'akka_snapshots') \\gexec\n"

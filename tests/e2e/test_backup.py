@@ -16,10 +16,9 @@ from support import backups
 from support.backups import DIRECTORY, REPOSITORY, job, pgbackrest
 from support.lab import Lab, eventually, segment_number
 from support.ledger import Ledger
-from support.playbook import seeded_random
+from support.playbook import KILLS, seeded_random
 from support.snapshots import POSTGRESQL
 
-KILLS = int(os.environ.get("HOLDFAST_KILLS", "10"))
 # How long the repository is unavailable or full, under load.
 LOST_SECONDS = float(os.environ.get("HOLDFAST_LOST_SECONDS", "15"))
 SCHEDULE = ("playbooks/_site/schedule.yml", "--limit", "backup1")
@@ -225,11 +224,11 @@ def test_killed_backups_are_not_listed(lab: Lab, engine: str, arguments: tuple[s
 @pytest.mark.snapshot(POSTGRESQL)
 def test_killed_prunes_delete_only_expired_backups(lab: Lab) -> None:
     random, dump = seeded_random(), job("logical", sections=["globals"])
-    for _backup in range(KILLS):
+    for _backup in range(5):
         backups.run(lab, *dump)
     expired = {entry["label"] for entry in backups.run(lab, "prune", "--dry-run")["logical"]}
     retained = labels(lab, "logical") - expired
-    assert len(expired) >= KILLS - 1
+    assert len(expired) >= 4
     for _kill in range(KILLS):
         kill_after(lab, random.uniform(0.2, 1.5), "prune")
         assert retained <= labels(lab, "logical")

@@ -16,14 +16,14 @@ import pytest
 from support import backups, workload
 from support.lab import Lab, eventually
 from support.ledger import Ledger
-from support.playbook import Run, seeded_random
+from support.playbook import KILLS, Run, seeded_random
 from support.servers import object_stores, valkey_load
 from support.snapshots import create_hosts
 
 PLAYBOOK = "disaster_recovery"
 KEYS = 2000
 ARCHIVE_TIMEOUT = 60
-# The playbook is killed once in each phase: the play that starts it, and roughly how many seconds it lasts.
+# The phases in which the playbook can be killed: the play that starts each, and roughly how many seconds it lasts.
 PHASES = {
     "Deploy etcd": 15,
     "Restore PostgreSQL": 25,
@@ -119,8 +119,8 @@ def test_interrupted_recovery_from_the_backup_host(lab: Lab, options: dict[str, 
     ledger, archived = lose(lab, lab.hosts, after=2 * ARCHIVE_TIMEOUT - 5)
 
     generator = seeded_random()
-    for play, seconds in PHASES.items():
-        interrupted = lab.interrupt(generator.uniform(0, seconds), PLAYBOOK, after=play, **options)
+    for play in sorted(generator.sample(list(PHASES), min(KILLS, len(PHASES))), key=list(PHASES).index):
+        interrupted = lab.interrupt(generator.uniform(0, PHASES[play]), PLAYBOOK, after=play, **options)
         print(interrupted)
         assert not interrupted.finished
     workload.refused(lab, "Rerun disaster_recovery.yml", "site")

@@ -18,13 +18,12 @@ from support import ROOT, packages
 from support.backups import run as holdfast_backup
 from support.faults.targets import Machine
 from support.lab import Lab
-from support.playbook import seeded_random
+from support.playbook import KILLS, seeded_random
 from support.servers import object_stores
 from support.snapshots import POSTGRESQL
 from testinfra.host import Host
 
 pytestmark = pytest.mark.snapshot(POSTGRESQL)
-KILLS = int(os.environ.get("HOLDFAST_KILLS", "10"))
 CA = "/etc/holdfast/object-stores.pem"
 BACKUPS = "/var/lib/holdfast/backup"
 DUMP = ("run", "test", "--kind", "logical", "--options", '{"sections": ["globals"]}')

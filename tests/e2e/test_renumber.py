@@ -8,7 +8,7 @@ import subprocess
 import valkey
 from support.lab import Lab, eventually
 from support.ledger import Ledger
-from support.playbook import seeded_random
+from support.playbook import KILLS, seeded_random
 
 KEYS = 500
 # The last octet of each host's address.
@@ -77,8 +77,8 @@ def test_all_hosts_are_renumbered_with_interruptions_and_moved_back(lab: Lab) ->
     random = seeded_random()
     write_keys(lab)
     move(lab, MOVED)
-    for _kill in range(2):
-        print(lab.interrupt(random.uniform(10, 90), "renumber", lab_last_octet=MOVED))
+    for _kill in range(KILLS):
+        print(lab.interrupt(random.uniform(10, 50), "renumber", lab_last_octet=MOVED))
     lab.play("renumber", lab_last_octet=MOVED)
     assert_renumbered(lab, MOVED)
 

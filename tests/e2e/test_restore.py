@@ -3,7 +3,6 @@
 
 from __future__ import annotations
 
-import os
 import subprocess
 import time
 from random import Random
@@ -15,10 +14,9 @@ from support import backups, restore_model
 from support.backups import REPOSITORY
 from support.lab import Lab, eventually
 from support.ledger import Ledger
-from support.playbook import Run, seeded_random
+from support.playbook import KILLS, Run, seeded_random
 from support.snapshots import POSTGRESQL, wait_until_booted
 
-KILLS = int(os.environ.get("HOLDFAST_KILLS", "10"))
 DATA = "/var/lib/postgresql/17/lab"
 # The complete command line of a running module.
 MODULE = "^/usr/bin/python3$"
@@ -415,6 +413,6 @@ class LabCluster:
 
 
 @pytest.mark.snapshot(POSTGRESQL)
-@pytest.mark.parametrize("seed", range(5))
-def test_random_operations_match_the_model(lab: Lab, seed: int) -> None:
-    print(restore_model.run(LabCluster(lab), seed, 8))
+def test_random_operations_match_the_model(lab: Lab) -> None:
+    """One sequence shows that real servers agree with the model. The unit tests run many more in the simulator."""
+    assert restore_model.run(LabCluster(lab), seed=88, steps=5) == ["write", "backup", "failover", "kill", "restore"]

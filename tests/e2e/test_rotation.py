@@ -3,7 +3,6 @@
 
 from __future__ import annotations
 
-import os
 import shutil
 from dataclasses import replace
 from pathlib import Path
@@ -12,10 +11,10 @@ import psycopg
 import pytest
 from support import TLS
 from support.lab import Lab
-from support.playbook import seeded_random
+from support.playbook import KILLS, seeded_random
 from support.workload import applications, authorities, check, data, refused, rotate_passwords, started, unchanged
 
-KILLS = int(os.environ.get("HOLDFAST_ROTATION_KILLS", "3"))
+FIRST_CHANGE = "Prepare the new PostgreSQL and etcd passwords"
 PASSWORDS = (
     *("postgresql_superuser", "postgresql_replication", "postgresql_rewind", "postgresql_dump"),
     *("postgresql_user_orderuser", "pgbouncer", "pgbouncer_console", "etcd_root", "etcd_patroni"),
@@ -73,7 +72,7 @@ def test_ca_is_replaced_in_three_steps(lab: Lab) -> None:
     for step, trusted in (("begin", 2), ("switch", 2), ("finish", 1)):
         before = authorities(lab)
         with applications(lab):
-            print(lab.interrupt(random.uniform(5, 40), "rotate_certificates", rotate_certificates_ca=step))
+            print(lab.interrupt(random.uniform(5, 25), "rotate_certificates", rotate_certificates_ca=step))
             lab.play("rotate_certificates", rotate_certificates_ca=step)
         after = authorities(lab)
         assert len(after) == trusted, step
@@ -94,7 +93,7 @@ def test_passwords_are_rotated_without_a_restart(lab: Lab) -> None:
     # A new connection can read a password just before it is replaced.
     with applications(lab, logins=False):
         for _kill in range(KILLS):
-            print(lab.interrupt(random.uniform(5, 40), "rotate_passwords"))
+            print(lab.interrupt(random.uniform(0, 20), "rotate_passwords", after=FIRST_CHANGE))
         rotate_passwords(lab)
     assert [name for name in PASSWORDS if lab.secret(name) == old[name]] == []
     assert started(lab) == processes

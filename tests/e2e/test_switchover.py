@@ -12,13 +12,12 @@ import pytest
 from support.lab import Lab, eventually
 from support.ledger import Ledger
 from support.pgbench import Pgbench
-from support.playbook import seeded_random
+from support.playbook import KILLS, seeded_random
 from support.snapshots import POSTGRESQL
 from testinfra.host import Host
 
 pytestmark = pytest.mark.snapshot(POSTGRESQL)
 RUNS = int(os.environ.get("HOLDFAST_SWITCHOVERS", "20"))
-KILLS = int(os.environ.get("HOLDFAST_SWITCHOVER_KILLS", "10"))
 CONSOLE = "runuser -u pgbouncer -- psql -XAt -h /run/postgresql -p 6432 -U pgbouncer -c %s pgbouncer"
 HOLD_SECONDS = 15
 MARGIN_SECONDS = 10
@@ -120,7 +119,8 @@ def test_pools_resume_after_an_interrupted_switchover(lab: Lab) -> None:
     """The delay counts from the task that pauses the pools, because the time before that task depends on the machine."""
     random, task, unattended = seeded_random(), "Pause all pools and switch over", 0
     with Ledger.pooled(lab, prepared=True, pause=0.1) as ledger:
-        for _kill in range(KILLS):
+        # A kill counts only if it falls within the switchover, which some miss.
+        for _attempt in range(5 * KILLS):
             before = lab.leader()
             interrupted = lab.interrupt(random.uniform(0.5, 4), "switchover", after=task)
             print(interrupted)
@@ -131,6 +131,8 @@ def test_pools_resume_after_an_interrupted_switchover(lab: Lab) -> None:
             assert none_paused(pool_states(lab))
             lab.wait_for_replicas()
             unattended += task in interrupted.task and lab.leader() != before
+            if unattended == KILLS:
+                break
     print(f"{unattended} switchovers finished without the playbook; longest wait {ledger.longest_wait():.1f} s")
     assert unattended, "no kill interrupted a switchover"
     assert ledger.longest_wait() < HOLD_SECONDS + MARGIN_SECONDS

@@ -6,7 +6,6 @@ Results are verified with dpkg, patronictl, etcdctl and /proc, independently of 
 
 from __future__ import annotations
 
-import os
 import re
 import time
 from collections.abc import Sequence
@@ -15,7 +14,7 @@ import pytest
 from support import newer_packages
 from support.lab import Lab, eventually
 from support.pgbench import Pgbench
-from support.playbook import seeded_random
+from support.playbook import KILLS, seeded_random
 from support.snapshots import POSTGRESQL
 from support.workload import unchanged
 
@@ -31,7 +30,6 @@ PACKAGES = {
 ALL_PACKAGES = [name for names in PACKAGES.values() for name in names]
 UNITS = [*PACKAGES, "valkey-server@7002.service"]
 SUFFIX = "+holdfast1"
-KILLS = int(os.environ.get("HOLDFAST_UPDATE_KILLS", "2"))
 
 
 def containers(lab: Lab) -> list[str]:
@@ -157,7 +155,7 @@ def test_interrupted_update_resumes(lab: Lab) -> None:
     update = ("update", "--tags", "etcd,patroni")
     with Pgbench(lab, "prepared") as prepared:
         for _kill in range(KILLS):
-            print(lab.interrupt(random.uniform(20, 80), *update))
+            print(lab.interrupt(random.uniform(15, 50), *update))
         lab.play(*update)
     assert_no_failures(prepared)
     assert stale_processes(lab) == dict.fromkeys(lab.hosts, "")

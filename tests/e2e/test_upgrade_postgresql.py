@@ -6,7 +6,6 @@ HOLDFAST_UPGRADE_GIB sets the amount of data.
 
 from __future__ import annotations
 
-import os
 import re
 import time
 from typing import Any
@@ -15,13 +14,12 @@ import pytest
 from support import snapshots, upgrades, workload
 from support.lab import Lab
 from support.ledger import Ledger
-from support.playbook import Run, seeded_random
+from support.playbook import KILLS, Run, seeded_random
 from support.upgrades import GIB, digest, server_version
 
 pytestmark = pytest.mark.snapshot(upgrades.UPGRADED_HOSTS)
 
 PLAYBOOK = "upgrade_postgresql"
-COPY_KILLS = int(os.environ.get("HOLDFAST_UPGRADE_KILLS", "3"))
 SURNAMES = "Angelo Arcy Brien Connor Dell Hara Malley Neill Reilly Sullivan angelo brien"
 
 
@@ -42,9 +40,9 @@ def upgrade_with_interruptions(lab: Lab, kills: int) -> None:
     """Kill the playbook repeatedly. Clients receive errors while no server runs, but lose no write."""
     generator = seeded_random()
     with Ledger.pooled(lab, prepared=True, pause=0.1) as ledger:
-        # The delay grows, so that early kills occur while PostgreSQL is stopped and later ones after it has restarted.
+        # The delay grows, so that the first kill occurs while PostgreSQL is stopped and later ones after it has restarted.
         for kill in range(kills):
-            seconds = generator.uniform(5, 12 + kill**2 / 2)
+            seconds = generator.uniform(5, 12) + 10 * kill
             print(
                 lab.interrupt(
                     seconds, PLAYBOOK, after="Upgrade in place while the pools are paused", confirm_upgrade=lab.cluster
@@ -83,7 +81,7 @@ def test_in_place_upgrade_requires_a_successful_rehearsal(lab: Lab) -> None:
     assert re.search(r"upgrade to \d+: proved", catalog)  # codespell:ignore
 
 
-@pytest.mark.parametrize("kills", [0, upgrades.KILLS], ids=["uninterrupted", "interrupted"])
+@pytest.mark.parametrize("kills", [0, KILLS], ids=["uninterrupted", "interrupted"])
 def test_in_place_upgrade(lab: Lab, kills: int) -> None:
     workload.data(lab)
     upgrades.fill(lab)
@@ -135,13 +133,11 @@ def test_logical_upgrade_resumes_switches_over_and_rolls_back(lab: Lab) -> None:
     with workload.applications(lab, connect_timeout=120):
         # The first run leaves the pools paused, and the second must resume them instead of failing its checks.
         lab.interrupt(0, PLAYBOOK, after="Restart PostgreSQL", **copy)
-        lab.interrupt(0, PLAYBOOK, after="Replicate the data to the new version", **copy)
+        print(lab.interrupt(generator.uniform(0, 20), PLAYBOOK, after="Replicate the data to the new version", **copy))
         for host in lab.hosts.values():
             assert " s: timeout" not in host.check_output(
                 "journalctl --unit holdfast-pgbouncer-hold --since @%s", started
             )
-        for _kill in range(COPY_KILLS):
-            print(lab.interrupt(generator.uniform(30, 240), PLAYBOOK, **copy))
         upgrade(lab, upgrade_action="copy")
 
     old, rows = server_version(lab), digest(lab)

@@ -14,7 +14,7 @@ import pytest
 from support import upgrades, workload
 from support.lab import Lab
 from support.ledger import Ledger
-from support.playbook import seeded_random
+from support.playbook import KILLS, seeded_random
 from support.readiness import retry
 from support.servers import valkey_load
 from support.snapshots import wait_until_booted, wait_until_healthy
@@ -84,7 +84,7 @@ def test_interrupted_upgrade_resumes_and_loses_no_write(lab: Lab) -> None:
     ):
         cut_power_during_unpacking(lab)
         generator = seeded_random()
-        for _kill in range(upgrades.KILLS):
+        for _kill in range(KILLS):
             if all(map(is_upgraded, lab.all_hosts.values())):
                 break
             print(lab.interrupt(generator.uniform(5, 120), "upgrade_release", after=PLAY, upgrade_to=NEW_SUITE))

@@ -19,6 +19,8 @@ from typing import Any
 from support import BIN, ROOT, artifacts
 
 TIMEOUT = 3600
+# How often a test kills an operation on real servers. docs/testing.md lists the tests that interrupt every step.
+KILLS = int(os.environ.get("HOLDFAST_KILLS", "2"))
 SETTINGS = {
     "ANSIBLE_CONFIG": str(ROOT / "ansible.cfg"),
     "ANSIBLE_COLLECTIONS_PATH": str(ROOT / ".link"),

@@ -12,8 +12,6 @@ from support.snapshots import Snapshot, wait_until_healthy
 OLD_SUITE = os.environ.get("HOLDFAST_UPGRADE_FROM", "bookworm")
 NEW_SUITE = os.environ.get("HOLDFAST_UPGRADE_TO", "trixie")
 GIB = float(os.environ.get("HOLDFAST_UPGRADE_GIB", "1"))
-# For each playbook, in the tests that interrupt it.
-KILLS = int(os.environ.get("HOLDFAST_UPGRADE_KILLS", "10"))
 ROW_BYTES = 1024
 
 

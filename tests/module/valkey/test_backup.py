@@ -20,14 +20,13 @@ import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import store
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.valkey.restore_source import left
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.valkey import RULES
+from support.playbook import KILLS
 from support.servers import valkey_load
 from support.servers.run_module import ModuleFailedError, fail_module, finish, run_module, start
 from support.servers.valkey_servers import ValkeyServers
 
 KEYS = 5000
 HASHES = 10
-# Set HOLDFAST_KILLS=10 for a more thorough run.
-KILLS = int(os.environ.get("HOLDFAST_KILLS", "3"))
 SETTINGS = {"maxmemory": "0", "repl-diskless-sync-delay": "0"}
 DAY = 86_400_000
 

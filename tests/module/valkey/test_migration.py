@@ -1,9 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Test killed and throttled slot migrations under client load. HOLDFAST_KILLS sets the number of kills per test (default 3)."""
+"""Test killed and throttled slot migrations under client load."""
 
 from __future__ import annotations
 
-import os
 import random
 import subprocess
 import time
@@ -12,6 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.host.config import for_version
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.valkey import RULES
+from support.playbook import KILLS
 from support.servers.run_module import fail_module, run_module, start
 from support.servers.valkey_load import Load, cluster_client, fill, missing
 from support.servers.valkey_servers import PASSWORD, ValkeyServers
@@ -19,7 +19,6 @@ from support.servers.valkey_servers import PASSWORD, ValkeyServers
 STRINGS, HASHES = 20_000, 20
 # As the role sets it: a drained primary stays one.
 SETTINGS = {"maxmemory": "0", "cluster-allow-replica-migration": "no"}
-KILLS = int(os.environ.get("HOLDFAST_KILLS", "3"))
 
 
 def desired(servers: ValkeyServers, weights: list[int], **more: object) -> dict[str, object]:
