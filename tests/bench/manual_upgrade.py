@@ -4,7 +4,7 @@
     make bench BENCH=manual_upgrade
 
 The steps are from "Major Upgrade of PostgreSQL Version" in Patroni's documentation, with all preparation done beforehand.
-HOLDFAST_UPGRADE_GIB sets the amount of data.
+HOLDFAST_UPGRADE_GIB sets the amount of data. The published result is for 1.
 """
 
 from __future__ import annotations

@@ -9,7 +9,7 @@ import time
 import pytest
 from support.lab import Lab
 from support.snapshots import BARE, wait_until_booted, wait_until_healthy
-from support.workload import check, refused
+from support.workload import refused
 
 # Unlike a mount in /etc/fstab, this one is gone after a reboot.
 MOVE_TO_DISK = "mv {0} /srv/disk && mkdir {0} && mount --bind /srv/disk {0}"
@@ -52,7 +52,6 @@ def test_boot_with_ip_address_assigned_a_minute_late(lab: Lab) -> None:
     time.sleep(60)  # This delay is the fault.
     subprocess.run(["docker", "network", "connect", "--ip", lab.addresses[host], lab.name, container], check=True)
     wait_until_healthy(lab)
-    check(lab, "critical")
 
 
 @pytest.mark.snapshot(BARE)

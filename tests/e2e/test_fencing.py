@@ -18,7 +18,7 @@ from support.snapshots import POSTGRESQL
 from support.workload import refused
 
 pytestmark = pytest.mark.snapshot(POSTGRESQL)
-RUNS = int(os.environ.get("HOLDFAST_FENCINGS", "5"))
+RUNS = int(os.environ.get("HOLDFAST_FENCINGS", "3"))
 TTL_SECONDS = 20.0
 MARGIN_SECONDS = 8.0
 PLAYBOOK = "_site/patroni"

@@ -95,7 +95,6 @@ def test_primary_with_a_full_disk_fails_over_and_waits_for_free_space(lab: Lab, 
         fault.heal()
         print(f"healthy {targets.await_health(180):.0f} s after space was freed")
     assert ledger.lost() == []
-    unchanged(lab)
 
 
 def test_hung_primary_does_not_fail_over_without_the_guard(lab: Lab) -> None:

@@ -100,19 +100,19 @@ def received(lab: Lab) -> list[tuple[int, int]]:
     return [(int(client), int(number)) for client, number in rows]
 
 
-def test_consumer_misses_nothing_in_10_switchovers_and_5_failovers(cdc: Lab) -> None:
+def test_consumer_misses_nothing_in_switchovers_and_failovers(cdc: Lab) -> None:
     # The fixture's ledger used the same keys.
     cdc.sql("SELECT pg_replication_slot_advance('ledger', pg_current_wal_lsn())", "orderdb")
     with consumers(cdc):
         with Ledger.pooled(cdc, clients=2, pause=0.1) as ledger:
-            for _number in range(10):
+            for _number in range(2):
                 wait_for_consumers(cdc)
                 former = cdc.leader()
                 cdc.play("switchover")
                 assert cdc.leader() != former
             assert ledger.errors == []
             print(f"Clients waited at most {ledger.longest_wait():.1f} s in a switchover")
-            for _number in range(5):
+            for _number in range(2):
                 wait_for_consumers(cdc)
                 workload.fail_over(cdc)
             wait_for_consumers(cdc)

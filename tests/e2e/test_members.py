@@ -19,7 +19,7 @@ from support import INVENTORIES, TLS
 from support.lab import Lab, eventually
 from support.pgbench import Pgbench
 from support.snapshots import POSTGRESQL, create_hosts
-from support.workload import refused, unchanged
+from support.workload import assert_healthy, refused, unchanged
 
 NODES = ["node1", "node2", "node3"]
 LIST = "patronictl -c /etc/patroni/config.yml list"
@@ -107,7 +107,7 @@ def test_host_joins_every_tier_and_is_removed_while_primary(lab: Lab) -> None:
     for name in ("node1", "node4"):
         assert backends(grown, name) == {*NODES, "node4"}
     unchanged(grown)
-    assert grown.play("check").changes == {}
+    assert_healthy(grown)
 
     grown.play("switchover", switchover_candidate="node4")
     assert lab.leader() == "node4"
@@ -124,7 +124,7 @@ def test_host_joins_every_tier_and_is_removed_while_primary(lab: Lab) -> None:
     assert etcd_voters(lab) == NODES
     # --tags etcd skipped etcd's clients.
     lab.play("site")
-    unchanged(lab)
+    # check.yml reports anything that still refers to the removed members.
     assert lab.play("check").changes == {}
 
 
@@ -146,7 +146,7 @@ def test_destroyed_primary_host_is_replaced(lab: Lab) -> None:
     assert patroni_members(lab) == NODES
     assert_streaming(lab)
     assert etcd_voters(lab) == NODES
-    assert lab.play("check").changes == {}
+    assert_healthy(lab)
     unchanged(lab)
 
 

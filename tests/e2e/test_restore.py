@@ -10,7 +10,7 @@ from typing import Any, Literal
 
 import psycopg
 import pytest
-from support import backups, restore_model
+from support import backups, restore_model, workload
 from support.backups import REPOSITORY
 from support.lab import Lab, eventually
 from support.ledger import Ledger
@@ -219,7 +219,7 @@ def test_new_hosts_with_an_intact_repository(lab: Lab) -> None:
     assert_rows(lab, "before", "after")
     lab.play("site")
     assert_passwords(lab)
-    lab.play("check")
+    workload.assert_healthy(lab)
 
 
 @pytest.mark.snapshot(POSTGRESQL)

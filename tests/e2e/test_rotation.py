@@ -12,7 +12,17 @@ import pytest
 from support import TLS
 from support.lab import Lab
 from support.playbook import KILLS, seeded_random
-from support.workload import applications, authorities, check, data, refused, rotate_passwords, started, unchanged
+from support.workload import (
+    applications,
+    assert_healthy,
+    authorities,
+    check,
+    data,
+    refused,
+    rotate_passwords,
+    started,
+    unchanged,
+)
 
 FIRST_CHANGE = "Prepare the new PostgreSQL and etcd passwords"
 PASSWORDS = (
@@ -60,8 +70,8 @@ def test_certificates_are_rotated_without_a_restart(lab: Lab) -> None:
     assert before.keys() == after.keys()
     assert all(before[name] != after[name] for name in before)
     assert started(lab) == processes
-    unchanged(lab)
-    check(lab)
+    assert_healthy(lab)
+    assert lab.play("site", "--tags=tls").changes == {}
 
 
 @pytest.mark.shared
@@ -80,8 +90,12 @@ def test_ca_is_replaced_in_three_steps(lab: Lab) -> None:
             assert after == before[1:]
             files = ["ca.crt", "ca.key", "clients", "clients-ca.crt", "clients-ca.key", "hosts"]
             assert sorted(path.name for path in (lab.secrets / "tls").iterdir()) == files
-        unchanged(lab)
-        check(lab, "warning" if step == "finish" else "critical")
+        if step == "switch":
+            # site.yml must neither advance nor undo an unfinished rotation.
+            unchanged(lab)
+        assert_healthy(lab)
+    # check.yml warns about an unfinished rotation.
+    check(lab)
 
 
 @pytest.mark.shared
@@ -105,7 +119,7 @@ def test_passwords_are_rotated_without_a_restart(lab: Lab) -> None:
     assert transitional_secrets(lab) == []
     lab.backup.check_output("holdfast-backup now --engines logical,valkey")
     unchanged(lab)
-    check(lab)
+    assert_healthy(lab)
 
 
 def test_lost_secrets_directory_is_recovered(lab: Lab, tmp_path: Path) -> None:
@@ -133,4 +147,4 @@ def test_lost_secrets_directory_is_recovered(lab: Lab, tmp_path: Path) -> None:
         lab.play("rotate_certificates", rotate_certificates_ca="finish")
     assert old not in authorities(lab)
     unchanged(lab)
-    check(lab, "critical")
+    assert_healthy(lab)

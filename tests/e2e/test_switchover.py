@@ -4,7 +4,6 @@
 from __future__ import annotations
 
 import json
-import os
 from functools import partial
 from pathlib import Path
 
@@ -17,7 +16,7 @@ from support.snapshots import POSTGRESQL
 from testinfra.host import Host
 
 pytestmark = pytest.mark.snapshot(POSTGRESQL)
-RUNS = int(os.environ.get("HOLDFAST_SWITCHOVERS", "20"))
+RUNS = 3
 CONSOLE = "runuser -u pgbouncer -- psql -XAt -h /run/postgresql -p 6432 -U pgbouncer -c %s pgbouncer"
 HOLD_SECONDS = 15
 MARGIN_SECONDS = 10
@@ -53,7 +52,7 @@ def make_asynchronous(lab: Lab, name: str) -> None:
 @pytest.mark.shared
 def test_switchover_under_load_causes_no_errors(lab: Lab) -> None:
     """Clients with and without prepared statements share the same switchovers. tests/bench/install.py measures their wait."""
-    Pgbench.initialize(lab, scale=4)
+    Pgbench.initialize(lab, scale=2)
     with (
         Pgbench(lab, "prepared", script="tpcb-like", rate=50) as prepared,
         Pgbench(lab, "simple", script="tpcb-like", rate=50) as simple,

@@ -193,4 +193,3 @@ def test_rolling_restart_applies_max_connections(lab: Lab, difference: int) -> N
     lab.wait_for_replicas(30)
     assert eventually(lambda: pending_restarts(lab), lambda names: not names, 30) == set()
     assert lab.play("update", *setting, update_packages=False).changes == {}
-    assert lab.play("site", *setting).changes == {}

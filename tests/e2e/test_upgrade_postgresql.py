@@ -11,7 +11,7 @@ import time
 from typing import Any
 
 import pytest
-from support import snapshots, upgrades, workload
+from support import backups, snapshots, upgrades, workload
 from support.lab import Lab
 from support.ledger import Ledger
 from support.playbook import KILLS, Run, seeded_random
@@ -36,19 +36,23 @@ def upgrade_without_client_errors(lab: Lab) -> None:
     print(*re.findall(r"Clients were paused for [\d.]+ s", done.stdout))
 
 
-def upgrade_with_interruptions(lab: Lab, kills: int) -> None:
+def rehearse_and_upgrade(lab: Lab) -> None:
+    lab.backup.check_output("holdfast-backup now --engines postgresql")
+    print(*re.findall(r"Clients will be paused for about \d+ s", lab.play(PLAYBOOK, upgrade_action="rehearse").stdout))
+    catalog = lab.backup.check_output("holdfast-backup catalog")
+    assert re.search(r"upgrade to \d+: proved", catalog)  # codespell:ignore
+    upgrade_without_client_errors(lab)
+
+
+def upgrade_with_interruptions(lab: Lab) -> None:
     """Kill the playbook repeatedly. Clients receive errors while no server runs, but lose no write."""
-    generator = seeded_random()
+    generator, play = seeded_random(), "Upgrade in place while the pools are paused"
     with Ledger.pooled(lab, prepared=True, pause=0.1) as ledger:
         # The delay grows, so that the first kill occurs while PostgreSQL is stopped and later ones after it has restarted.
-        for kill in range(kills):
+        for kill in range(KILLS):
             seconds = generator.uniform(5, 12) + 10 * kill
-            print(
-                lab.interrupt(
-                    seconds, PLAYBOOK, after="Upgrade in place while the pools are paused", confirm_upgrade=lab.cluster
-                )
-            )
-        upgrade(lab)
+            print(lab.interrupt(seconds, PLAYBOOK, after=play, confirm_upgrade=lab.cluster, upgrade_accept="rehearsal"))
+        upgrade(lab, upgrade_accept="rehearsal")
     print(f"{len(ledger.acknowledged)} transactions, downtime {ledger.downtime():.0f} s, {len(ledger.errors)} errors")
     assert ledger.lost() == []
 
@@ -76,17 +80,12 @@ def test_in_place_upgrade_requires_a_successful_rehearsal(lab: Lab) -> None:
     assert "these probes did not return true" in done.failures
     assert "failed: these probes did not return true" in upgrade(lab, expect="failure").failures
     assert server_version(lab) == before
-    lab.play(PLAYBOOK, upgrade_action="rehearse")
-    catalog = lab.backup.check_output("holdfast-backup catalog")
-    assert re.search(r"upgrade to \d+: proved", catalog)  # codespell:ignore
 
 
-@pytest.mark.parametrize("kills", [0, KILLS], ids=["uninterrupted", "interrupted"])
-def test_in_place_upgrade(lab: Lab, kills: int) -> None:
+@pytest.mark.parametrize("interrupted", [False, True], ids=["uninterrupted", "interrupted"])
+def test_in_place_upgrade(lab: Lab, interrupted: bool) -> None:
     workload.data(lab)
     upgrades.fill(lab)
-    lab.backup.check_output("holdfast-backup now --engines postgresql")
-    print(*re.findall(r"Clients will be paused for about \d+ s", lab.play(PLAYBOOK, upgrade_action="rehearse").stdout))
     # The new ICU version sorts apostrophes differently. Unless it is rebuilt, the unique index accepts duplicates.
     marks = ("", "'", "\u2019", "-", " ")
     names = [(f"{first}{mark}{last}",) for first in "ADLMOR" for mark in marks for last in SURNAMES.split()]
@@ -94,19 +93,18 @@ def test_in_place_upgrade(lab: Lab, kills: int) -> None:
         connection.execute('CREATE TABLE names (name text COLLATE "en-x-icu" UNIQUE)')
         connection.cursor().executemany("INSERT INTO names VALUES (%s)", names)
     before, rows = server_version(lab), digest(lab)
-    if kills:
-        upgrade_with_interruptions(lab, kills)
+    if interrupted:
+        upgrade_with_interruptions(lab)
     else:
-        upgrade_without_client_errors(lab)
+        rehearse_and_upgrade(lab)
     assert server_version(lab) > before
     assert digest(lab) == rows
     with lab.connect() as connection:
         duplicates = connection.execute("INSERT INTO names SELECT name || '' FROM names ON CONFLICT DO NOTHING")
         assert duplicates.rowcount == 0
-    workload.unchanged(lab)
-    workload.check(lab, "critical")
+    workload.assert_healthy(lab)
 
-    lab.play("restore_drill", restore_drill_engines="postgresql")
+    backups.run(lab, *backups.job("drill", engines=["postgresql"]))
     upgrade(lab, upgrade_action="cleanup")
     for host in lab.hosts.values():
         assert len(host.check_output(f"ls -d /var/lib/postgresql/*/{lab.cluster}").split()) == 1
@@ -145,8 +143,7 @@ def test_logical_upgrade_resumes_switches_over_and_rolls_back(lab: Lab) -> None:
     new = server_version(lab)
     assert new > old
     assert digest(lab) == rows
-    workload.unchanged(lab)
-    workload.check(lab, "critical")
+    workload.assert_healthy(lab)
 
     workload.refused(lab, "-e upgrade_accept=writes", PLAYBOOK, confirm_upgrade=lab.cluster, upgrade_action="rollback")
     back: dict[str, Any] = {"confirm_upgrade": lab.cluster, "upgrade_action": "rollback", "upgrade_accept": "writes"}
@@ -154,11 +151,11 @@ def test_logical_upgrade_resumes_switches_over_and_rolls_back(lab: Lab) -> None:
     workload.refused(lab, "A rollback was interrupted", PLAYBOOK, confirm_upgrade=lab.cluster, upgrade_action="cleanup")
     lab.play(PLAYBOOK, **back)
     assert server_version(lab) == old
-    workload.check(lab, "critical")
+    workload.assert_healthy(lab)
 
     with workload.applications(lab):
         upgrade(lab, upgrade_method="logical")
     assert server_version(lab) == new
-    lab.play("restore_drill", restore_drill_engines="postgresql")
+    backups.run(lab, *backups.job("drill", engines=["postgresql"]))
     upgrade(lab, upgrade_action="cleanup")
     workload.unchanged(lab)

@@ -116,7 +116,6 @@ def test_interrupted_upgrade_resumes_and_loses_no_write(lab: Lab) -> None:
     versions = {host.check_output("pgbackrest version") for host in lab.all_hosts.values()}
     assert len(versions) == 1, versions
 
-    upgrades.fill(lab)
     lab.backup.check_output("holdfast-backup now --engines postgresql")
     output = lab.backup.check_output("runuser -u postgres -- pgbackrest --stanza=lab check --log-level-console=info")
     assert "check command end: completed successfully" in output

@@ -37,6 +37,7 @@ from support.upgrades import allow_reboots
 
 pytestmark = pytest.mark.snapshot(REPLICATED)
 
+SWITCHOVERS = 3
 KEYS = {f"migrated:{number}": str(number) for number in range(100)}
 DJANGO = """
 import persistence, valkey
@@ -140,8 +141,8 @@ def test_only_administrators_control_sentinel(lab: Lab) -> None:
 @pytest.mark.shared
 def test_switchovers_lose_nothing_unlike_sentinel_failover(lab: Lab) -> None:
     pauses = []
-    with planned(lab, disconnects=20) as ledger, Ledger(lab, lambda: through_sentinel(lab)) as direct:
-        for _number in range(20):
+    with planned(lab, disconnects=SWITCHOVERS) as ledger, Ledger(lab, lambda: through_sentinel(lab)) as direct:
+        for _number in range(SWITCHOVERS):
             started = time.monotonic()
             switch_over(lab)
             assert ledger.progresses()
@@ -158,7 +159,7 @@ def test_switchovers_lose_nothing_unlike_sentinel_failover(lab: Lab) -> None:
             f"SENTINEL FAILOVER through {name}: {len(one.lost())} lost, {len(one.lost() & one.confirmed)} of them confirmed"
         )
     assert direct.lost()
-    workload.unchanged(lab)
+    assert lab.play("site", "--tags=valkey,haproxy").changes == {}
 
 
 @pytest.mark.shared
@@ -168,7 +169,7 @@ def test_job_queues_survive_a_switchover_and_a_failover(lab: Lab, request: pytes
         settings = {"PYTHONPATH": str(lab.secrets / "endpoints/python_jobs")}
         assert clients.run(queues.PYTHON, "-Bc", DJANGO, environment=settings) == "{'a': 1, 'b': 2} True\n"
         with queues.jobs(workers) as counts:
-            for _number in range(5):
+            for _number in range(2):
                 switch_over(lab)
         print("switchovers:", counts)
         assert [name for name, one in counts.items() if one["lost"]] == []

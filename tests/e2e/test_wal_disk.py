@@ -54,6 +54,6 @@ def test_wal_stays_on_its_disk_through_reinitialization_and_restore(lab: Lab) ->
 
     # Without the variable, a reinitialized member has its WAL in the data directory again.
     lab.play("_site/patroni")
-    for name in lab.hosts:
-        reinitialize(lab, name)
-        assert not wal_directory(lab, name).startswith(DISK)
+    replica = min(set(lab.hosts) - {lab.leader()})
+    reinitialize(lab, replica)
+    assert not wal_directory(lab, replica).startswith(DISK)

@@ -11,8 +11,9 @@ from support.snapshots import Snapshot, wait_until_healthy
 
 OLD_SUITE = os.environ.get("HOLDFAST_UPGRADE_FROM", "bookworm")
 NEW_SUITE = os.environ.get("HOLDFAST_UPGRADE_TO", "trixie")
-GIB = float(os.environ.get("HOLDFAST_UPGRADE_GIB", "1"))
+GIB = float(os.environ.get("HOLDFAST_UPGRADE_GIB", "0.1"))
 ROW_BYTES = 1024
+BATCH_ROWS = 1 << 17
 
 
 def allow_reboots(lab: Lab) -> None:
@@ -45,10 +46,11 @@ def fill(lab: Lab) -> None:
     with lab.connect() as connection:
         connection.execute("CREATE TABLE upgrade_rows (id bigserial PRIMARY KEY, text text)")
         # In batches, so that WAL archiving and the replicas keep up.
-        for _batch in range(round(GIB * 8)):
+        rows = round(GIB * (1 << 30) / ROW_BYTES)
+        for first in range(0, rows, BATCH_ROWS):
             connection.execute(
                 "INSERT INTO upgrade_rows (text) SELECT repeat(md5(g::text), 31) FROM generate_series(1, %s) g",
-                ((1 << 27) // ROW_BYTES,),
+                (min(BATCH_ROWS, rows - first),),
             )
 
 

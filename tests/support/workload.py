@@ -11,7 +11,7 @@ from typing import Any
 
 import psycopg
 
-from support import TLS
+from support import TLS, backups
 from support.lab import Lab, eventually
 from support.ledger import Ledger
 from support.pgbench import Pgbench
@@ -84,6 +84,13 @@ def unchanged(lab: Lab) -> None:
     """Assert that site.yml changes nothing."""
     changes = lab.play("site").changes
     assert changes == {}, changes
+
+
+def assert_healthy(lab: Lab) -> None:
+    """Assert with direct queries that all services are fully redundant, and that the backups have no critical finding."""
+    lab.fault_targets().await_health(60, spread=False)
+    critical = [one for one in backups.run(lab, "catalog")["findings"] if one["severity"] == "critical"]
+    assert critical == [], critical
 
 
 def check(lab: Lab, severity: str = "warning") -> None:
