@@ -23,6 +23,9 @@ WORKERS ?= 3
 PYTEST = python -m pytest --durations=10 $(if $(SEED),--random-order-seed=$(SEED))
 # A test that hangs fails after 15 minutes, with a stack trace.
 PARALLEL = --numprocesses=$(WORKERS) --dist=loadfile -o faulthandler_timeout=900 -o faulthandler_exit_on_timeout=true
+# With MINUTES, `make e2e` leaves out the tests that do not fit. $(call DEADLINE,N) allows N seconds for each of those minutes.
+STARTED := $(shell date +%s)
+DEADLINE = $(if $(MINUTES),--deadline=$$(($(STARTED) + $(MINUTES) * $(1))) --base=$(BASE))
 TEST_PACKAGES = . tools/lib.sh && install_packages zstd=zstd age=age rclone=rclone shellcheck=shellcheck ssh=openssh-client
 MKDOCS = PYTHONPATH=.link NO_MKDOCS_2_WARNING=1 mkdocs
 BENCHMARKS = $(basename $(notdir $(shell grep --files-with-matches '^if __name__' tests/bench/*.py)))
@@ -88,14 +91,15 @@ test: bootstrap ## Run lint, the unit, packaging and core module tests, and Mole
 	tools/stage 'Unit, packaging and core module tests' $(PYTEST) $(PARALLEL) --tier=test tests/packaging tests/module tests/unit
 	@tools/stage 'Molecule and lint' tools/alongside 'make lint' tools/molecule
 
-e2e: bootstrap ## Run sanity, the other module tests, and the end-to-end tests of CI (SELECT=MARKERS, SEED=N)
+e2e: bootstrap ## Run sanity, the other module tests, and the end-to-end tests of CI (MINUTES=N, BASE=COMMIT, SELECT=MARKERS, SEED=N)
 	@$(TEST_PACKAGES)
 ifdef SELECT
-	$(PYTEST) --verbose --tier=e2e -m '$(SELECT)' tests/e2e tests/module
+	$(PYTEST) --verbose --tier=e2e $(call DEADLINE,60) -m '$(SELECT)' tests/e2e tests/module
 else
-	tools/stage 'Other module tests' $(PYTEST) $(PARALLEL) --tier=e2e -m 'not lab and not sanity' tests/e2e tests/module
-	tools/stage 'Lab tests and sanity' tools/alongside '$(PYTEST) tests/e2e/test_sanity.py' \
-		$(PYTEST) --verbose --exitfirst --tier=e2e -m lab --all-playbooks tests/e2e
+	tools/stage 'Other module tests' $(PYTEST) $(PARALLEL) $(if $(MINUTES),--no-loadscope-reorder) \
+		--tier=e2e $(call DEADLINE,15) -m 'not lab and not sanity' tests/e2e tests/module
+	tools/stage 'Lab tests and sanity' tools/alongside '$(PYTEST) --tier=e2e --base=$(BASE) tests/e2e/test_sanity.py' \
+		$(PYTEST) --verbose --exitfirst --tier=e2e $(call DEADLINE,60) -m lab tests/e2e
 endif
 
 e2e-full: bootstrap ## Run all other tests, resuming from tests/RESULTS.md; takes hours (SELECT=MARKERS, SINCE=COMMIT)

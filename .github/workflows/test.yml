@@ -23,8 +23,11 @@ jobs:
     steps:
       - run: apt-get update && apt-get install --yes python3 git make
       - uses: actions/checkout@v4
+        with:
+          # The history decides which tests run first.
+          fetch-depth: 0
       - run: git config --global --add safe.directory "$PWD"
-      - run: make ${{ matrix.target }}
+      - run: make ${{ matrix.target }} ${{ matrix.target == 'e2e' && 'MINUTES=45' || '' }}
       - if: failure()
         uses: actions/upload-artifact@v4
         with:

@@ -63,7 +63,7 @@ def labels(lab: Lab, engine: str) -> set[str]:
     return {entry["label"] for entry in entries if entry["engine"] == engine}
 
 
-@pytest.mark.e2e
+@pytest.mark.e2e("backup", "status", seconds=25)
 @pytest.mark.nondestructive
 def test_playbook_backs_up_every_engine_as_one_set(lab: Lab) -> None:
     assert physical_backups(lab), "site.yml takes the first backup"
@@ -83,7 +83,7 @@ def test_playbook_backs_up_every_engine_as_one_set(lab: Lab) -> None:
     assert "NOT SCHEDULED" not in status
 
 
-@pytest.mark.e2e
+@pytest.mark.e2e(seconds=5)
 @pytest.mark.nondestructive
 def test_failed_job_reports_one_error_and_records_it(lab: Lab) -> None:
     message = backups.error(lab, *job("logical", databases=["nowhere"]))
@@ -94,7 +94,7 @@ def test_failed_job_reports_one_error_and_records_it(lab: Lab) -> None:
     assert (last["state"], last["ok"]) == ("failed", False)
 
 
-@pytest.mark.e2e
+@pytest.mark.e2e(seconds=25)
 @pytest.mark.nondestructive
 def test_scheduled_jobs_run_without_root(lab: Lab) -> None:
     seen: dict[str, set[tuple[str, ...]]] = {}

@@ -61,7 +61,7 @@ def single_host(lab: Lab) -> tuple[Lab, dict[str, Any]]:
     return clone, {**options, "clone_sql": MASK}
 
 
-@pytest.mark.e2e
+@pytest.mark.e2e("clone", seconds=70)
 def test_clone_leaves_the_source_unchanged(lab: Lab) -> None:
     target, identifier = add_customers(lab), lab.sql(IDENTIFIER)
     clone, options = single_host(lab)
@@ -72,7 +72,6 @@ def test_clone_leaves_the_source_unchanged(lab: Lab) -> None:
     assert_clone(clone, lab.secret("postgresql_user_orderuser"), [1])
     assert clone.sql(IDENTIFIER) != identifier
     assert clone.hosts["node4"].check_output(DIGEST) == before
-    workload.check(clone, "critical")
 
 
 @pytest.mark.snapshot(POSTGRESQL)

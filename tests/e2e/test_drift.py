@@ -113,7 +113,7 @@ def expand(lab: Lab, command: str, host: str) -> str:
     return command
 
 
-@pytest.mark.e2e
+@pytest.mark.e2e("site", seconds=80)
 def test_one_run_repairs_all_drift_and_the_next_needs_few_modules(lab: Lab) -> None:
     hosts = {name: lab.all_hosts[lab.leader() if one.host == "leader" else one.host] for name, one in DRIFTS.items()}
     probes = {name: expand(lab, drift.probe, drift.host) for name, drift in DRIFTS.items()}

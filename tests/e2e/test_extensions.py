@@ -37,7 +37,7 @@ def assert_job_runs(lab: Lab) -> None:
     assert eventually(lambda: lab.sql("TABLE ticks", "orderdb"), bool)
 
 
-@pytest.mark.e2e
+@pytest.mark.e2e(seconds=50)
 def test_pgvector_survives_a_failover_and_a_drill(lab: Lab, tmp_path: Path) -> None:
     declare(lab, ["vector"], tmp_path / "lab.json").play("site", "--tags=host,patroni")
     lab.sql(CASES["vector"].fill, "orderdb")

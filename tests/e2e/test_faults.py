@@ -13,9 +13,9 @@ from support.faults.catalogue import FAULTS
 from support.faults.trials import BY_NAME
 from support.lab import Lab
 
-# About five minutes, with at least one fault for every component. test_power_cuts.py has the power loss.
+# At least one fault for every component. test_power_cuts.py has the power loss.
 CI_FAULTS = (
-    *("postmaster killed", "primary's host killed", "primary half cut"),
+    *("postmaster killed", "primary half cut"),
     *("etcd leader killed", "etcd quorum lost"),
     *("PgBouncer killed", "HAProxy killed"),
     "Valkey primary gone",
@@ -32,7 +32,12 @@ def output(request: pytest.FixtureRequest) -> Path:
     return artifacts.empty_directory(f"{request.node.nodeid} report")
 
 
-@pytest.mark.e2e
+@pytest.mark.e2e(seconds=65, always=True)
+def test_failover_loses_no_write(lab: Lab, output: Path) -> None:
+    assert campaign.fixed(lab.fault_targets(), [BY_NAME["primary's host killed"]], output) == 0
+
+
+@pytest.mark.e2e(seconds=165)
 def test_one_fault_of_each_kind(lab: Lab, output: Path) -> None:
     assert campaign.fixed(lab.fault_targets(), [BY_NAME[name] for name in CI_FAULTS], output) == 0
 

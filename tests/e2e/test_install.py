@@ -8,9 +8,10 @@ from support import workload
 from support.lab import Lab
 from support.snapshots import BARE
 
-pytestmark = [pytest.mark.e2e, pytest.mark.nondestructive]
+pytestmark = pytest.mark.nondestructive
 
 
+@pytest.mark.e2e(seconds=50)
 @pytest.mark.snapshot(BARE)
 def test_check_mode_on_bare_hosts_reports_changes_and_installs_nothing(lab: Lab) -> None:
     def packages() -> list[str]:
@@ -21,11 +22,13 @@ def test_check_mode_on_bare_hosts_reports_changes_and_installs_nothing(lab: Lab)
     assert packages() == before
 
 
+@pytest.mark.e2e(seconds=30)
 def test_check_mode_on_an_installed_cluster_reports_no_change(lab: Lab) -> None:
     before = workload.started(lab)
     assert lab.play("site", "--check", "--diff").changes == {}
     assert workload.started(lab) == before
 
 
+@pytest.mark.e2e("check", seconds=10)
 def test_cluster_from_the_snapshot_passes_the_check(lab: Lab) -> None:
     assert lab.play("check").changes == {}

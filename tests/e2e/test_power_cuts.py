@@ -136,7 +136,7 @@ def durable_valkey(lab: Lab) -> None:
     lab.play("site", "--tags", "valkey", valkey_appendfsync="always")
 
 
-@pytest.mark.e2e
+@pytest.mark.e2e(seconds=100)
 @pytest.mark.usefixtures("durable_valkey")
 def test_power_cut_on_all_hosts(lab: Lab) -> None:
     assert cut_under_load(lab, lab.all_hosts, 3) == 0

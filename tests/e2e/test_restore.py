@@ -106,7 +106,7 @@ def assert_passwords(lab: Lab, *revoked: str) -> None:
             lab.connect(password=password)
 
 
-@pytest.mark.e2e
+@pytest.mark.e2e("restore_postgresql", seconds=75, always=True)
 @pytest.mark.nondestructive
 def test_point_in_time_recovery(lab: Lab) -> None:
     timeline = lab.wait_for_replicas()
@@ -129,7 +129,7 @@ def test_point_in_time_recovery(lab: Lab) -> None:
     assert [name for name, host in lab.hosts.items() if host.run(f"ls -d {DATA}.*").rc == 0] == []
 
 
-@pytest.mark.e2e
+@pytest.mark.e2e("restore_postgresql", seconds=45)
 @pytest.mark.nondestructive
 def test_restore_to_the_end_of_a_backup(lab: Lab) -> None:
     lab.sql("DROP TABLE IF EXISTS marks; CREATE TABLE marks AS SELECT 'before' AS name", "orderdb")
@@ -142,7 +142,7 @@ def test_restore_to_the_end_of_a_backup(lab: Lab) -> None:
         host.check_output(f"rm -r {DATA}.before-*")
 
 
-@pytest.mark.e2e
+@pytest.mark.e2e("restore_postgresql", seconds=40)
 @pytest.mark.nondestructive
 def test_rollback_after_a_failed_probe(lab: Lab) -> None:
     variables, timeline = create_target(lab), lab.wait_for_replicas()

@@ -29,7 +29,7 @@ def back_up(lab: Lab, engine: str) -> str:
     return str(label)
 
 
-@pytest.mark.e2e
+@pytest.mark.e2e("restore_drill", seconds=15)
 @pytest.mark.nondestructive
 @pytest.mark.usefixtures("temporary_keys")
 def test_drill_restores_the_newest_backups(lab: Lab) -> None:

@@ -50,7 +50,7 @@ def original(lab: Lab) -> str:
     return lab.sql(DESCRIBE, "shop")
 
 
-@pytest.mark.e2e
+@pytest.mark.e2e("restore_logical", seconds=20)
 @pytest.mark.nondestructive
 def test_database_is_replaced_only_on_request(lab: Lab, original: str) -> None:
     backups.run(lab, *job("logical", databases=["shop"]))

@@ -45,7 +45,7 @@ def test_restore_requires_confirmation_and_an_empty_cluster(lab: Lab, backup: di
     assert key_count(lab) == before
 
 
-@pytest.mark.e2e
+@pytest.mark.e2e("restore_valkey", seconds=10)
 @pytest.mark.nondestructive
 @pytest.mark.usefixtures("temporary_keys")
 def test_restore_and_rollback(lab: Lab, backup: dict[str, Any]) -> None:

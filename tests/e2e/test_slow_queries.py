@@ -14,7 +14,7 @@ from support.snapshots import POSTGRESQL
 PRIVATE = "customer@example.net"
 
 
-@pytest.mark.e2e
+@pytest.mark.e2e("status", "report", seconds=15)
 @pytest.mark.nondestructive
 def test_slow_query_and_blocked_session_are_shown_without_parameters(lab: Lab, tmp_path: Path) -> None:
     lab.sql("SELECT pg_stat_statements_reset()")

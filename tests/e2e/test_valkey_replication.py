@@ -82,7 +82,7 @@ def back_up(lab: Lab) -> str:
     return str(max(one["label"] for one in backups.run(lab, "catalog")["backups"] if one["engine"] == "valkey"))
 
 
-@pytest.mark.e2e
+@pytest.mark.e2e("destroy", "site", "restore_valkey", "switchover", seconds=130)
 @pytest.mark.snapshot(INSTALLED)
 def test_migration_from_cluster_mode_and_switchover(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
     with valkey_load.cluster_client(SERVER, lab.valkey_login) as client:

@@ -26,7 +26,7 @@ SETTINGS = {
     "ANSIBLE_COLLECTIONS_PATH": str(ROOT / ".link"),
     "ANSIBLE_NOCOLOR": "1",
 }
-# The playbooks that have run successfully in this process, other than in check mode.
+# The playbooks that have run successfully in the current test, other than in check mode.
 EXECUTED: set[str] = set()
 JSON_OUTPUT = {"ANSIBLE_STDOUT_CALLBACK": "ansible.posix.json"}
 

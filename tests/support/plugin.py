@@ -4,7 +4,6 @@
 from __future__ import annotations
 
 import os
-import subprocess
 import time
 from collections.abc import Generator
 from pathlib import Path
@@ -12,7 +11,9 @@ from pathlib import Path
 import pytest
 
 from support import ROOT, artifacts, playbook, results
+from support.changes import git
 from support.results import FAILED, NOT_RUN, PASSED, Result
+from support.time_limit import TimeLimit, get_marker
 
 TIERS = ("test", "e2e", "e2e-full")
 # The playbooks that CI cannot run, and the file whose tests run each of them in `make e2e-full`.
@@ -36,7 +37,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         "--results", type=Path, help="record results on this page, and skip the tests that it lists as passed"
     )
     group.addoption("--since", default="", help="with --results: also rerun the tests that passed before this commit")
-    group.addoption("--all-playbooks", action="store_true", help="fail unless every playbook of CI has run for real")
+    group.addoption("--deadline", type=int, help="leave out the tests that would end after this Unix time")
+    group.addoption("--base", default="", help="the commit that changed files are compared with")
     group.addoption("--keep-lab", action="store_true", help="leave the test lab running when the run ends")
 
 
@@ -67,6 +69,11 @@ def pytest_configure(config: pytest.Config) -> None:
         config.addinivalue_line("markers", f"{name}: set from the location of the test file")
     if page := config.getoption("results"):
         config.pluginmanager.register(ResultsPage(page, config.getoption("since")))
+    base = config.getoption("base")
+    if base and git("rev-parse", "--verify", f"{base}^{{commit}}").returncode:
+        raise pytest.UsageError(f"BASE={base} is not a commit. Give a commit, branch or tag, or omit it.")
+    if deadline := config.getoption("deadline"):
+        config.pluginmanager.register(TimeLimit(deadline, base), "time_limit")
 
 
 def deselect(config: pytest.Config, items: list[pytest.Item], unwanted: list[pytest.Item]) -> None:
@@ -74,6 +81,18 @@ def deselect(config: pytest.Config, items: list[pytest.Item], unwanted: list[pyt
     config.hook.pytest_deselected(items=unwanted)
     removed = set(unwanted)
     items[:] = [item for item in items if item not in removed]
+
+
+def check_markers(items: list[pytest.Item]) -> None:
+    """Reject an `e2e` tier in which a playbook has no test, or a lab test has no duration."""
+    tested = {name for item in items for name in get_marker(item).args}
+    if missing := sorted({path.stem for path in ROOT.glob("playbooks/*.yml")} - FULL_ONLY.keys() - tested):
+        raise pytest.UsageError(
+            f"No `e2e` marker names these playbooks: {', '.join(missing)}. Add tests to tests/e2e/test_playbooks.py."
+        )
+    for item in items:
+        if item.get_closest_marker("lab") and not get_marker(item).kwargs.get("seconds"):
+            raise pytest.UsageError(f"{item.nodeid} has no duration. Add seconds=N to its `e2e` marker.")
 
 
 @pytest.hookimpl(wrapper=True)
@@ -90,6 +109,8 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     if wanted := config.getoption("tier"):
         deselect(config, items, [item for item in items if tier({m.name for m in item.iter_markers()}) != wanted])
     if wanted == "e2e":
+        if ROOT / "tests/e2e" in (Path(argument).resolve() for argument in config.args):
+            check_markers(items)
         # Tests that can share a running lab come first, which saves restoring the snapshot.
         items.sort(
             key=lambda item: (not item.get_closest_marker("snapshot"), not item.get_closest_marker("nondestructive"))
@@ -109,6 +130,16 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         )
     if page:
         deselect(config, items, [item for item in items if page.has_passed(item.nodeid)])
+    if limit := config.pluginmanager.get_plugin("time_limit"):
+        limit.sort(items)
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_call(item: pytest.Item) -> Generator[None]:
+    playbook.EXECUTED.clear()
+    yield
+    if missing := sorted(set(get_marker(item).args) - playbook.EXECUTED):
+        pytest.fail(f"The `e2e` marker names playbooks that the test did not run successfully: {', '.join(missing)}.")
 
 
 @pytest.hookimpl(wrapper=True)
@@ -124,30 +155,10 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestR
     return report
 
 
-def missing_playbooks(config: pytest.Config) -> list[str]:
-    """Return the playbooks that this run had to execute and did not."""
-    required = {path.stem for path in ROOT.glob("playbooks/*.yml")} if config.getoption("all_playbooks") else set()
-    return sorted(required - FULL_ONLY.keys() - playbook.EXECUTED)
-
-
-def pytest_sessionfinish(session: pytest.Session) -> None:
-    if session.exitstatus == pytest.ExitCode.OK and missing_playbooks(session.config):
-        session.exitstatus = pytest.ExitCode.TESTS_FAILED
-
-
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
-    if missing := missing_playbooks(terminalreporter.config):
-        terminalreporter.write_line(
-            f"No test ran these playbooks: {', '.join(missing)}. Add them to tests/e2e/test_playbooks.py.", red=True
-        )
     for report in (*terminalreporter.getreports("failed"), *terminalreporter.getreports("error")):
         if directory := dict(getattr(report, "user_properties", ())).get("artifacts"):
             terminalreporter.write_line(f"Journals and playbook output of {report.nodeid}: {directory}")
-
-
-def git(*arguments: str) -> subprocess.CompletedProcess[str]:
-    """Run git in the checkout."""
-    return subprocess.run(["git", *arguments], cwd=ROOT, capture_output=True, text=True, check=False)
 
 
 class ResultsPage:
