@@ -26,13 +26,18 @@
         services: [primary, patroni.service]
       when: "'restart_old' in __upgrade.steps"
 
-    - name: Stop all members
-      holdfast.persistence._service:
+    # The primary stops last. A replica that took over would accept writes, which the rollback would discard.
+    - name: Stop the replicas
+      holdfast.persistence._service: &stop
         units:
           - name: patroni.service
             state: stopped
             enabled: false
-      when: "'restart_old' in __upgrade.steps"
+      when: "'restart_old' in __upgrade.steps and 'stop_last' not in __upgrade.steps"
+
+    - name: Stop the primary
+      holdfast.persistence._service: *stop
+      when: "'restart_old' in __upgrade.steps and 'stop_last' in __upgrade.steps"
 
     # The old configuration no longer exists after a completed upgrade.
     - name: Write the Patroni configuration for the old version

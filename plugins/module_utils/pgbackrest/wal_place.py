@@ -17,9 +17,9 @@ from ..refusal import Refusal
 _EMPTY_FOLDERS = frozenset(("archive_status", "summaries"))
 
 
-def target(data: str) -> str:
-    """Return the target of PGDATA/pg_wal, or an empty string if it is not a symlink."""
-    path = os.path.join(data, "pg_wal")
+def target(data: str, name: str = "pg_wal") -> str:
+    """Return the target of a symlink in PGDATA, or an empty string if it is not a symlink."""
+    path = os.path.join(data, name)
     return os.path.normpath(os.path.join(data, os.readlink(path))) if os.path.islink(path) else ""
 
 
@@ -30,6 +30,7 @@ def is_own_wal(wal: str, wal_dir: str) -> bool:
 
 def move(data: str, new: str, wal_dir: str) -> None:
     """Rename the WAL directory if it is separate from the data directory and wal_dir is set. Raises Refusal, OSError."""
+    repair(data)
     old = target(data)
     if not old or not wal_dir or old == new:
         return
@@ -40,17 +41,23 @@ def move(data: str, new: str, wal_dir: str) -> None:
         _refuse_foreign(data, old, wal_dir)
         with rights_of(os.path.dirname(new)):
             os.rename(old, new)
-    with rights_of(data):
-        os.replace(os.path.join(data, "pg_wal.new"), os.path.join(data, "pg_wal"))
+    _complete_move(data)
+
+
+def repair(data: str) -> None:
+    """Update pg_wal if `move` was interrupted after it had renamed the directory. Raises Refusal, OSError."""
+    if target(data) and not os.path.exists(target(data)) and os.path.isdir(target(data, "pg_wal.new")):
+        _complete_move(data)
 
 
 def remove(data: str, wal_dir: str) -> None:
     """Delete a data directory and its WAL directory. Raises Refusal, OSError."""
-    wal = target(data)
-    if wal and os.path.isdir(wal):
-        _refuse_foreign(data, wal, wal_dir)
-        with rights_of(os.path.dirname(wal)):
-            shutil.rmtree(wal)
+    # After an interrupted move, only pg_wal.new points to the WAL.
+    for wal in (target(data), target(data, "pg_wal.new")):
+        if wal and os.path.isdir(wal):
+            _refuse_foreign(data, wal, wal_dir)
+            with rights_of(os.path.dirname(wal)):
+                shutil.rmtree(wal)
     with rights_of(os.path.dirname(data)):
         # patroni-guard keeps recreating its probe file while the directory has other entries, and deletes it afterward.
         for _attempt in range(2):
@@ -76,6 +83,10 @@ def place(data: str, wal_dir: str, uid: int = -1, gid: int = -1) -> None:
             _refuse_full(wal_dir)
             for name in os.listdir(wal_dir):
                 os.rmdir(os.path.join(wal_dir, name))
+    # From here on, the directory belongs to this data, and `remove` must find it.
+    with rights_of(data):
+        _point(f"{path}.new", wal_dir)
+    with rights_of(os.path.dirname(wal_dir)):
         os.makedirs(wal_dir, mode=0o700, exist_ok=True)
         os.chown(wal_dir, uid, gid)
     with rights_of(data):
@@ -83,8 +94,7 @@ def place(data: str, wal_dir: str, uid: int = -1, gid: int = -1) -> None:
             for name in os.listdir(path):
                 shutil.move(os.path.join(path, name), os.path.join(wal_dir, name))
             os.rmdir(path)
-        _point(f"{path}.new", wal_dir)
-        os.replace(f"{path}.new", path)
+    _complete_move(data)
 
 
 def _refuse_foreign(data: str, wal: str, wal_dir: str) -> None:
@@ -104,6 +114,11 @@ def _refuse_full(wal_dir: str) -> None:
             f"{wal_dir} already contains {', '.join(full[:3])}",
             "Nothing was changed. If this WAL is no longer needed, move it elsewhere",
         )
+
+
+def _complete_move(data: str) -> None:
+    with rights_of(data):
+        os.replace(os.path.join(data, "pg_wal.new"), os.path.join(data, "pg_wal"))
 
 
 def _point(path: str, to: str) -> None:

@@ -43,6 +43,11 @@ class Upgrade(Run):
         return [host for host in self.members if self.of(host, name).get("under_way")]
 
     @property
+    def is_open(self) -> bool:
+        """Whether an earlier run has allowed clients to write. The primary can record `done` before the replicas do."""
+        return bool(self.interrupted()) and _has_writes(self, "before")
+
+    @property
     def action(self) -> str:
         """The value of upgrade_action."""
         return str(self.options["upgrade_action"])
@@ -194,7 +199,7 @@ def _logical(upgrade: Upgrade, host: str) -> list[str]:
         return []
     primary, stopped = host == upgrade.primary, upgrade.interrupted()
     replicas = [name for name in upgrade.members if name != upgrade.primary]
-    switching = upgrade.cuts_over and "open" not in upgrade.stages()
+    switching = upgrade.cuts_over and not upgrade.is_open
     return steps(
         copy=not stopped,
         await_restart=not stopped and (upgrade.of(upgrade.primary, "copy_plan").get("plan") or {}).get("restarts"),
@@ -208,7 +213,7 @@ def _logical(upgrade: Upgrade, host: str) -> list[str]:
 
 
 def _in_place(upgrade: Upgrade, host: str) -> list[str]:
-    if not upgrade.cuts_over or upgrade.method != "in_place" or upgrade.check_mode or "open" in upgrade.stages():
+    if not upgrade.cuts_over or upgrade.method != "in_place" or upgrade.check_mode or upgrade.is_open:
         return []
 
     def current(name: str) -> list[str]:
@@ -238,6 +243,8 @@ def _rollback(upgrade: Upgrade, host: str, leader: str) -> list[str]:
         roll_back=upgrade.action == "rollback" and not upgrade.check_mode,
         resume_patroni=not restarts,
         restart_old=restarts,
+        # An interrupted rollback may have started another member as the leader.
+        stop_last=host == (upgrade.patroni.get("leader") or upgrade.primary),
         # A completed upgrade has deleted the old configuration.
         configure_old=restarts and upgrade.record(host, "now").get("reached") == "done",
         remove_copy=copied and ends and host == (leader if restarts else upgrade.primary),

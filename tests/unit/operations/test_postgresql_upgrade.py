@@ -97,6 +97,12 @@ def test_interrupted_upgrade_resumes_with_the_recorded_primary(stage: str) -> No
     assert ("in_place" in found["steps"], "finish" in found["steps"]) == (stage != "open", True)
 
 
+@pytest.mark.parametrize("method", [{}, {"way": "logical"}], ids=["in place", "logical"])
+def test_upgrade_that_only_the_primary_has_recorded_as_done_is_not_repeated(method: dict[str, str]) -> None:
+    found = decision(everywhere={"before": record("running", **method)}, db1={"before": record("done", **method)})
+    assert CHANGING & set(found["steps"]) == {"finish", "reconfigure"}
+
+
 def test_clients_do_not_write_without_a_replica_unless_allowed() -> None:
     late = {name: record("stopped", late=True) for name in ("upgraded", "linked")}
     assert {"reject_lag", "reject_no_replica"} <= set(decision(db2=late, db3=late)["steps"])

@@ -53,6 +53,31 @@ def test_an_interrupted_move_is_finished(data: Path, monkeypatch: pytest.MonkeyP
     assert not (data / "pg_wal.new").is_symlink()
 
 
+@pytest.mark.parametrize("calls", range(4))
+def test_interrupted_move_is_reversed(data: Path, monkeypatch: pytest.MonkeyPatch, calls: int) -> None:
+    wal = data.parent / "wal/orders"
+    with monkeypatch.context() as patch, contextlib.suppress(KilledError):
+        killed_after(patch, calls)
+        wal_place.move(str(data), f"{wal}.17", str(wal))
+    wal_place.move(str(data), str(wal), str(wal))
+    assert (data / "pg_wal/000000010000000000000001").read_text() == "old"
+    assert [path.name for path in wal.parent.iterdir()] == ["orders"]
+
+
+@pytest.mark.parametrize("calls", range(6))
+def test_interrupted_placement_is_removed_with_its_data(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, calls: int
+) -> None:
+    data, wal = tmp_path / "data", tmp_path / "wal/orders"
+    wal.parent.mkdir()
+    (data / "pg_wal/archive_status").mkdir(parents=True)
+    with monkeypatch.context() as patch, contextlib.suppress(KilledError):
+        killed_after(patch, calls)
+        wal_place.place(str(data), str(wal))
+    wal_place.remove(str(data), str(wal))
+    assert not wal.exists()
+
+
 @pytest.mark.parametrize("calls", range(6))
 def test_restored_data_gets_a_place_for_its_wal(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, calls: int) -> None:
     data, wal = tmp_path / "data", tmp_path / "wal/orders"

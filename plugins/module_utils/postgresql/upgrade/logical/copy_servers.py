@@ -69,6 +69,7 @@ class Beside:
         """Start the server if necessary and return whether it was already running. Raises Refusal."""
         if self.server.runs():
             return True
+        wal_place.repair(self.server.data_dir)
         self.host.run_apart(self.server, self.settings, self.log)
         return False
 

@@ -208,6 +208,9 @@ def step_aside(beside: Beside, seconds: float) -> None:
 
     PostgreSQL keeps running to receive the final WAL. Raises EtcdError, OSError, or Refusal on timeout.
     """
+    # After an interrupted cutover, Patroni may already be running the new version here.
+    if steps.reached(beside.host.state, steps.STOPPED):
+        return
     keys, deadline = keys_of(beside.member, cutover.ETCD_SECONDS), time.monotonic() + seconds
     while (found := keys.get("initialize")) is None or found.value != beside.host.state["system"]:
         if time.monotonic() >= deadline:

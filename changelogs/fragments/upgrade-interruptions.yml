@@ -1,0 +1,10 @@
+---
+# SPDX-License-Identifier: Apache-2.0
+bugfixes:
+  - upgrade_postgresql playbook - a rerun no longer deletes the primary's new data directory if the previous run ended after the primary had
+    recorded the upgrade as complete, but before all replicas had.
+  - upgrade_postgresql playbook - with ``patroni_wal_dir``, an upgrade that was interrupted while it moved WAL can now be resumed or rolled back.
+    PostgreSQL could be left without its WAL.
+  - upgrade_postgresql playbook - a logical cutover that was interrupted after the first replica had started on the new version now resumes.
+  - upgrade_postgresql playbook - a rollback stops the replicas before the primary, so that no replica is promoted and accepts writes that the
+    rollback discards.
