@@ -6,6 +6,8 @@ tests/e2e/test_offsite.py uploads them to S3 and Azure Blob.
 
 from __future__ import annotations
 
+import contextlib
+import itertools
 from pathlib import Path
 
 import pytest
@@ -59,6 +61,27 @@ def test_the_keyed_digest_of_one_content_fits_no_other(tmp_path):
     upload(tmp_path, "", "other")
     with pytest.raises(Refusal, match="has an invalid"):
         place(tmp_path, "ours").get("logical", LABEL, str(tmp_path / "back"))
+
+
+def test_upload_killed_before_any_transfer_is_not_listed_and_resumes(tmp_path, monkeypatch):
+    rclone = offsite.Target.rclone
+    for limit in itertools.count():
+        directory, calls = tmp_path / str(limit), itertools.count()
+
+        def limited(*arguments, limit=limit, calls=calls, **options):
+            if next(calls) == limit:
+                raise InterruptedError
+            return rclone(*arguments, **options)
+
+        with monkeypatch.context() as patch, contextlib.suppress(InterruptedError):
+            patch.setattr(offsite.Target, "rclone", limited)
+            upload(directory, "ours", "true")
+            break
+        far = place(directory, "ours")
+        assert far.read("logical") == [], limit
+        far.put("logical", LABEL, str(directory / "true/logical" / LABEL))
+        assert Path(far.get("logical", LABEL, str(directory / "back")), "globals.sql").read_text() == "true"
+    assert limit >= 4
 
 
 def test_newest_intact_copy_is_fetched_once(tmp_path):

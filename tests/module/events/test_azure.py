@@ -3,7 +3,10 @@
 
 from __future__ import annotations
 
+import contextlib
+import itertools
 import json
+import os
 
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.events import (
@@ -153,6 +156,28 @@ def test_a_run_that_broke_off_is_continued(move):
     assert move.account.asked < len(move.account.table)
     # Not imported yet: the next run adds to it.
     assert move.read()["events"] == move.load()["inserted"] == len(move.events())
+
+
+@pytest.mark.e2e_full
+def test_read_killed_before_any_file_is_published_resumes(server, tmp_path, monkeypatch):
+    move = Move(server, tmp_path, "default", "plain")
+    server.make("expected", "akka-sql-1.5.73/default-plain")
+    for limit in itertools.count():
+        server.make("target", "akka-sql-1.5.73/default-plain", rows=False)
+        calls = itertools.count()
+
+        def limited(*arguments, limit=limit, calls=calls, replace=os.replace):
+            if next(calls) >= limit:
+                raise KeyboardInterrupt
+            replace(*arguments)
+
+        with monkeypatch.context() as patch, contextlib.suppress(KeyboardInterrupt):
+            patch.setattr(os, "replace", limited)
+            move.read()
+            break
+        move.run()
+        assert (move.events(), move.snapshots()) == (move.events("expected"), move.snapshots("expected")), limit
+    assert limit > 3
 
 
 def test_a_run_that_died_after_its_import_is_followed_by_others(move):

@@ -3,13 +3,20 @@
 
 from __future__ import annotations
 
+import contextlib
+import itertools
 import random
 import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
+from types import SimpleNamespace
+from typing import Any
 
 import pytest
+from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
+from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import Client
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.host.config import for_version
+from ansible_collections.holdfast.persistence.plugins.modules import valkey_slots
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.valkey import RULES
 from support.playbook import KILLS
 from support.servers.run_module import fail_module, run_module, start
@@ -133,6 +140,38 @@ def test_migration_resumes_after_being_killed_at_any_point(version: str, databas
             process.communicate()
             midway += 0 < settle(servers, arguments, data) < 4096
         print(f"{version} {way}, databases {databases}: {KILLS} kills, {midway} with some slots moved and others not")
+
+
+@pytest.mark.e2e_full
+def test_slot_move_killed_before_any_command_resumes(monkeypatch: pytest.MonkeyPatch) -> None:
+    """One slot moves key by key, back and forth. Each move is killed one command later than the last."""
+    keys, send = {f"{{a}}{number}": str(number) for number in range(10)}, Client.send
+    with ValkeyServers("8.1", 3, settings=SETTINGS) as servers:
+        run_module("valkey_cluster", desired(servers, [1, 1, 1]))
+        with cluster_client(servers.ports[0], servers.login) as client:
+            client.mset(keys)
+        slot = servers.cli(servers.ports[0], "CLUSTER", "KEYSLOT", "a")
+        for limit in itertools.count():
+            target = next(port for port in servers.ports if servers.cli(port, "DBSIZE") == "0")
+            node, changes = f"127.0.0.1:{target}", []
+            arguments = {"host": "127.0.0.1", "port": target, **servers.login, "pins": [{"node": node, "slots": slot}]}
+            params = ArgumentSpecValidator(valkey_slots.ARGUMENTS).validate(arguments).validated_parameters
+
+            def limited(client: Client, commands: list[Any], limit: int = limit, changes: list[Any] = changes) -> None:
+                changes += [command for command in commands if {"SETSLOT", "MIGRATE"} & set(command)]
+                if len(changes) > limit:
+                    raise KeyboardInterrupt
+                send(client, commands)
+
+            with monkeypatch.context() as patch, contextlib.suppress(KeyboardInterrupt):
+                patch.setattr(Client, "send", limited)
+                valkey_slots.run(SimpleNamespace(params=params, check_mode=False))
+                break
+            run_module("valkey_slots", arguments)
+            servers.witness()
+            assert servers.cli(target, "MGET", *keys).split() == list(keys.values()), changes
+            assert sum(map(int, servers.all("DBSIZE").values())) == len(keys)
+        assert limit >= 5
 
 
 @pytest.mark.parametrize("version", ["8.1", "9.1"])
