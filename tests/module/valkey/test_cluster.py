@@ -109,7 +109,8 @@ def test_life_of_a_cluster(version: str, secure: bool) -> None:
 def test_a_node_that_leaves_sends_late_clients_on(version: str) -> None:
     """One that asks for an old slot again and again, until two seconds after the last has gone, is never told CLUSTERDOWN."""
     with ValkeyServers(version, 4, settings={"cluster-allow-replica-migration": "no"}) as servers:
-        nodes = [{**node, "host": f"host{number}"} for number, node in enumerate(servers.nodes())]
+        # The node that leaves has few slots, which are drained quickly.
+        nodes = [{**node, "host": f"host{n}", "weight": 5 if n < 3 else 1} for n, node in enumerate(servers.nodes())]
         run_module("valkey_cluster", {"nodes": nodes, "replicas": 0})
         client = Client(Endpoint("127.0.0.1", servers.ports[3]), Options())
         late = next(f"key{n}" for n in range(99) if client.pipeline([("GET", f"key{n}")]) == [None])

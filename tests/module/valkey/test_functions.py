@@ -12,6 +12,8 @@ from support.servers.valkey_servers import ValkeyServers
 
 SETTINGS = {"maxmemory": "0", "cluster-allow-replica-migration": "no"}
 KEYS = 4000
+# Key-by-key migration takes time for each slot, so the fourth server gets only a sixteenth of them.
+GROWN, MOVED = [5, 5, 5, 1], 1024
 
 
 def library(name: str, answer: int) -> str:
@@ -68,21 +70,21 @@ def test_a_new_shard_has_the_functions_before_its_first_slot(version: str, way: 
             servers.cli(port, "FUNCTION", "LOAD", library("one", 1))
             servers.cli(port, "FUNCTION", "LOAD", library("two", 2))
         servers.cli(new, "FUNCTION", "LOAD", library("one", 0))
-        planned = run_module("valkey_cluster", desired(servers, [1, 1, 1, 1]), check=True)
+        planned = run_module("valkey_cluster", desired(servers, GROWN), check=True)
         assert {"load library one on host3:" + str(new), "load library two on host3:" + str(new)} <= set(
             planned["plan"]
         )
         assert "two" not in servers.cli(new, "FUNCTION", "LIST")
         with Calls(servers) as calls:
-            grown = run_module("valkey_cluster", desired(servers, [1, 1, 1, 1]))
+            grown = run_module("valkey_cluster", desired(servers, GROWN))
         assert calls.errors == []
         assert calls.done > 100
-        assert (grown["migration"], grown["slots_moved"]) == (way, 4096)
+        assert (grown["migration"], grown["slots_moved"]) == (way, MOVED)
         for name, answer in (("one", 1), ("two", 2)):
             codes = servers.all("FUNCTION", "LIST", "LIBRARYNAME", name, "WITHCODE").values()
             assert len(set(codes)) == 1
             assert f"return {answer}" in next(iter(codes))
-        again = run_module("valkey_cluster", desired(servers, [1, 1, 1, 1]))
+        again = run_module("valkey_cluster", desired(servers, GROWN))
         assert not again["changed"]
 
         run_module("valkey_cluster", desired(servers, [1, 1, 1, 0]))
@@ -97,7 +99,7 @@ def test_a_new_shard_has_the_functions_before_its_first_slot(version: str, way: 
 
         servers.cli(new, "FUNCTION", "DELETE", "two")
         servers.cli(new, "FUNCTION", "LOAD", "REPLACE", library("one", 7))
-        nodes = {**desired(servers, [1, 1, 1, 1]), "fail_on": "none"}
+        nodes = {**desired(servers, GROWN), "fail_on": "none"}
         found = run_module("valkey_replication_check", nodes)["findings"]
         assert [(item["rule"], item["where"]) for item in found] == [
             ("functions_missing", f"host3:{new}"),

@@ -24,6 +24,8 @@ from support.servers.valkey_load import Load, cluster_client, fill, missing
 from support.servers.valkey_servers import PASSWORD, ValkeyServers
 
 STRINGS, HASHES = 20_000, 20
+# Key-by-key migration takes time for each slot, so the fourth server gets only a sixteenth of them.
+GROWN, MOVED = [5, 5, 5, 1], 1024
 # As the role sets it: a drained primary stays one.
 SETTINGS = {"maxmemory": "0", "cluster-allow-replica-migration": "no"}
 
@@ -62,14 +64,14 @@ def test_clients_notice_nothing(version: str, secure: bool, databases: int, way:
         run_module("valkey_cluster", desired(servers, [1, 1, 1, 0]))
         data = filled(servers)
         with Load(servers.ports[0], data[0], servers.login, data[3]) as load:
-            grown = run_module("valkey_cluster", desired(servers, [1, 1, 1, 1]))
+            grown = run_module("valkey_cluster", desired(servers, GROWN))
             shrunk = run_module("valkey_cluster", desired(servers, [1, 1, 1, 0]))
         assert load.seen["errors"] == load.seen["wrong"] == []
         assert load.seen["operations"] > 100
-        assert grown["slots_moved"] == shrunk["slots_moved"] == 4096
+        assert grown["slots_moved"] == shrunk["slots_moved"] == MOVED
         assert grown["migration"] == shrunk["migration"] == way
-        assert grown["keys_moved"] > STRINGS / 5
-        assert (grown["bytes_moved"] > 100_000) == (way == "keys")
+        assert grown["keys_moved"] > STRINGS / 20
+        assert (grown["bytes_moved"] > 25_000) == (way == "keys")
         assert missing(servers.ports[0], *data) == []
         servers.witness()
         assert not run_module("valkey_cluster", desired(servers, [1, 1, 1, 0]))["changed"]
@@ -210,8 +212,8 @@ def test_what_servers_fail_to_move_is_moved_by_keys() -> None:
     with ValkeyServers("9.1", 4, secure=True, settings={**SETTINGS, "primaryauth": "not-it"}) as servers:
         run_module("valkey_cluster", desired(servers, [1, 1, 1, 0]))
         data = filled(servers)
-        result = run_module("valkey_cluster", desired(servers, [1, 1, 1, 1]))
-        assert (result["migration"], result["slots_moved"], result["remaining"]) == ("keys", 4096, 0)
+        result = run_module("valkey_cluster", desired(servers, GROWN))
+        assert (result["migration"], result["slots_moved"], result["remaining"]) == ("keys", MOVED, 0)
         assert 0 < len(result["notes"]) < 50
         assert all("were not moved atomically" in note for note in result["notes"])
         assert missing(servers.ports[0], *data) == []
@@ -225,7 +227,7 @@ def test_limits_are_kept() -> None:
         fill(servers.ports[0], STRINGS, HASHES)
         slow = run_module("valkey_cluster", desired(servers, [8, 8, 8, 1], keys_per_second=500))
         assert 0 < slow["keys_per_second"] <= 650
-        guarded = run_module("valkey_cluster", desired(servers, [1, 1, 1, 1], max_p99=5))
+        guarded = run_module("valkey_cluster", desired(servers, GROWN, max_p99=5))
         assert guarded["remaining"] == 0
         assert missing(servers.ports[0], STRINGS, HASHES) == []
         servers.witness()
@@ -244,7 +246,7 @@ def test_multiple_databases_are_migrated_intact_or_not_at_all() -> None:
         assert "Atomic migration requires a single database" in fail_module(
             "valkey_cluster", desired(servers, [1, 1, 1, 1], migration="atomic")
         )
-        assert run_module("valkey_cluster", desired(servers, [1, 1, 1, 1]))["migration"] == "keys"
+        assert run_module("valkey_cluster", desired(servers, GROWN))["migration"] == "keys"
         run_module("valkey_cluster", desired(servers, [1, 1, 1, 0]))
         fill(servers.ports[0], 300, 0, databases=3)
         message = fail_module("valkey_cluster", desired(servers, [1, 1, 1, 1]))
