@@ -30,7 +30,7 @@ TEST_PACKAGES = . tools/lib.sh && install_packages zstd=zstd age=age rclone=rclo
 MKDOCS = PYTHONPATH=.link NO_MKDOCS_2_WARNING=1 mkdocs
 BENCHMARKS = $(basename $(notdir $(shell grep --files-with-matches '^if __name__' tests/bench/*.py)))
 
-.PHONY: help bootstrap lock lab lab-hosts lab-connection site status lab-down docs lint .lint-code .lint-ansible unit test e2e e2e-full faults bench clean
+.PHONY: help bootstrap lock lab lab-hosts lab-connection site status lab-down docs lint .lint-code .lint-ansible unit test e2e e2e-full record faults bench clean
 
 help: ## List the commands
 	@grep --extended-regexp '^[a-z0-9-]+:.*##' Makefile | sed --regexp-extended 's/:.*## /\t/' | expand --tabs=16
@@ -105,6 +105,9 @@ endif
 e2e-full: bootstrap ## Run all other tests, resuming from tests/RESULTS.md; takes hours (SELECT=MARKERS, SINCE=COMMIT)
 	@$(TEST_PACKAGES)
 	$(PYTEST) --verbose --tier=e2e-full -m '$(SELECT)' --results=tests/RESULTS.md --since='$(SINCE)' tests/e2e tests/module
+
+record: bootstrap ## Record the running lab's host probes for the unit tests
+	@PYTHONPATH=.link:tests python -m support.record
 
 faults: bootstrap ## Inject faults into the running lab and verify every acknowledged write (ARGS=--help)
 	@PYTHONPATH=tests python -m support.faults.campaign $(ARGS)

@@ -64,8 +64,3 @@ def test_installation_resumes_after_packages_and_a_reboot(lab: Lab) -> None:
     lab.play("molecule/default/converge.yml")
     reboot(lab, *lab.all_hosts)
     wait_until_healthy(lab)
-
-
-@pytest.mark.nondestructive
-def test_required_watchdog_is_rejected_in_containers(lab: Lab) -> None:
-    refused(lab, "/dev/watchdog is not available in this container", "preflight", patroni_watchdog="required")

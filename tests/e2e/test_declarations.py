@@ -48,11 +48,6 @@ def suspended(lab: Lab, host: str, backend_type: str) -> Iterator[None]:
 
 
 @pytest.mark.nondestructive
-def test_release_upgrade_rejects_limit(lab: Lab) -> None:
-    refused(lab, "without --limit", "upgrade_release", "--check", "--limit", "backup1", upgrade_to="forky")
-
-
-@pytest.mark.nondestructive
 def test_hosts_of_another_cluster_are_not_destroyed(lab: Lab) -> None:
     refused(
         lab, "belongs to the cluster 'lab'", "destroy", "--check", cluster_name="staging", confirm_destroy="staging"

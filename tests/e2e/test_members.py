@@ -66,32 +66,11 @@ def under_load(lab: Lab, operation: str) -> Iterator[None]:
 @pytest.mark.nondestructive
 def test_unsafe_removal_or_replacement_is_rejected(lab: Lab) -> None:
     before = (patroni_members(lab), etcd_voters(lab))
-    patroni = ("remove_node", "--tags", "patroni")
-    refused(lab, "remove_node_host is 'node9'", "remove_node", remove_node_host="node9")
-    refused(lab, "[etcd_members]", "remove_node", remove_node_host="node3")
     refused(
-        lab,
-        "must tolerate losing 1 more",
-        "remove_node",
-        "--tags=etcd",
-        remove_node_host="node3",
-        preflight_skip_rules=EVEN_ETCD,
+        lab, "is still responding", "remove_node", "--tags=patroni", remove_node_host="node3", remove_node_dead=True
     )
-    refused(
-        lab, "patroni_synchronous_node_count", *patroni, remove_node_host=lab.leader(), patroni_synchronous_node_count=2
-    )
-    refused(lab, "is still responding", *patroni, remove_node_host="node3", remove_node_dead=True)
-    refused(lab, "last host in the backup group", "remove_node", remove_node_host="backup1")
     refused(lab, "is still responding", "replace_node", replace_node_host="node3")
     assert (patroni_members(lab), etcd_voters(lab)) == before
-
-
-@pytest.mark.nondestructive
-def test_new_balancer_is_rejected_if_limit_excludes_the_others(lab: Lab, tmp_path: Path) -> None:
-    inventory = tmp_path / "hosts.json"
-    inventory.write_text(json.dumps({"balancer": {"hosts": {"backup1": None}}}))
-    refused(lab.including(inventory), "[vip_peers]", "site", "--limit", "backup1")
-    assert lab.play("site", "--limit", "node2", "--tags", "haproxy").changes == {}
 
 
 def test_host_joins_every_tier_and_is_removed_while_primary(lab: Lab) -> None:

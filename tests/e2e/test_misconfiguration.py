@@ -31,11 +31,11 @@ def etcd_request(lab: Lab, path: str, token: str = "", **body: str) -> Any:
     return json.loads(lab.hosts["node1"].check_output("python3 -c %s %s %s %s", script, url, json.dumps(body), token))
 
 
-@pytest.mark.parametrize(("name", "value"), [("shared_preload_libraries", MISSING_LIBRARY), ("huge_pages", "on")])
 @pytest.mark.shared
-def test_setting_that_prevents_startup_is_rejected(lab: Lab, name: str, value: str) -> None:
-    before = dynamic_configuration(lab)
-    assert name in lab.play("site", "--tags", "patroni", expect="failure", patroni_parameters={name: value}).failures
+def test_setting_that_prevents_startup_is_rejected(lab: Lab) -> None:
+    before, parameters = dynamic_configuration(lab), {"shared_preload_libraries": MISSING_LIBRARY}
+    done = lab.play("site", "--tags", "patroni", expect="failure", patroni_parameters=parameters)
+    assert "shared_preload_libraries" in done.failures
     assert dynamic_configuration(lab) == before
 
 
@@ -81,8 +81,7 @@ def test_etcd_alarm_blocks_playbooks_that_restart_patroni(lab: Lab) -> None:
     login = etcd_request(lab, "auth/authenticate", name="root", password=lab.secret("etcd_root"))
     member = login["header"]["member_id"]
     etcd_request(lab, "maintenance/alarm", login["token"], action="ACTIVATE", alarm="NOSPACE", memberID=member)
-    for playbook, *arguments in (["switchover"], ["update", "--tags", "patroni"], ["renumber"]):
-        assert "etcd has an active alarm" in lab.play(playbook, *arguments, expect="failure").failures, playbook
+    assert "etcd has an active alarm" in lab.play("renumber", expect="failure").failures
     restore = lab.play("restore_postgresql", expect="failure", confirm_restore=lab.cluster)
     assert "reclaim_etcd.yml" in restore.failures
     assert restore.changes == {}

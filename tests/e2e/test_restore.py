@@ -179,7 +179,6 @@ def test_restore_to_an_lsn_on_a_mount_point_with_a_tablespace(lab: Lab) -> None:
 @pytest.mark.snapshot(POSTGRESQL)
 def test_delta_restore_to_a_transaction(lab: Lab) -> None:
     variables = {**create_target(lab, "xid"), "restore_delta": True}
-    assert "there is no rollback" in restore(lab, expect="failure", **variables).failures
     restore(lab, confirm_no_rollback=lab.cluster, **variables)
     assert_rows(lab, "before")
     assert [name for name, host in lab.hosts.items() if host.run(f"ls -d {DATA}.*").rc == 0] == []
@@ -317,7 +316,6 @@ def test_bad_input_is_rejected_before_anything_changes(lab: Lab) -> None:
         assert done.changes == {}
 
     timeline = lab.wait_for_replicas()
-    assert_rejected("No backup ended before", restore_type="time", restore_target="2001-01-01 00:00:00+00:00")
     assert_rejected("outside the archive", restore_type="lsn", restore_target="FF/0")
     reload = "systemctl restart pgbackrest-server"
     lab.backup.check_output(f"sed -i.saved 's/cipher-pass=/&x/' /etc/pgbackrest.conf && {reload}")

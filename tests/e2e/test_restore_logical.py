@@ -109,19 +109,14 @@ def test_restored_roles_keep_the_passwords_of_the_inventory(lab: Lab) -> None:
 @pytest.mark.snapshot(POSTGRESQL)
 @pytest.mark.usefixtures("original")
 def test_database_is_restored_to_a_time_from_a_physical_backup(lab: Lab) -> None:
-    def restore(target: str, **options: Any) -> str:
-        options |= {"restore_database": "shop", "restore_into": "earlier", "restore_source": "physical"}
-        return lab.play("restore_logical", restore_type="time", restore_target=target, **options).stdout
-
     backups.run(lab, "now", "--engines", "postgresql", "--type", "full")
     # A time target must be in a later second than the end of the backup.
     lab.sql("SELECT pg_sleep(1)")
     moment = lab.sql("INSERT INTO sales.lines VALUES (5001, 1); SELECT now()", "shop")
     lab.sql("SELECT pg_sleep(1); INSERT INTO sales.lines VALUES (5002, 1); SELECT pg_switch_wal()", "shop")
-    restore(f"{moment}:00")
+    target: dict[str, Any] = {"restore_source": "physical", "restore_type": "time", "restore_target": f"{moment}:00"}
+    lab.play("restore_logical", restore_database="shop", restore_into="earlier", **target)
     assert lab.sql("SELECT array_agg(id) FROM sales.lines WHERE id > 5000", "earlier") == "{5001}"
-    assert "is in the future" in restore("2100-01-01 00:00:00+00:00", expect="failure")
-    assert "No backup ended before" in restore("2001-01-01 00:00:00+00:00", expect="failure")
 
 
 @pytest.mark.snapshot(POSTGRESQL)

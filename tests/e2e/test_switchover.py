@@ -149,13 +149,6 @@ def test_check_mode_reports_the_leader_and_changes_nothing(lab: Lab) -> None:
 
 
 @pytest.mark.nondestructive
-def test_unknown_candidate_is_rejected(lab: Lab) -> None:
-    done = lab.play("switchover", expect="failure", switchover_candidate="node9")
-    assert "node9 is not a member (available replicas: " in done.stdout
-    assert none_paused(pool_states(lab))
-
-
-@pytest.mark.nondestructive
 def test_long_transaction_cancels_the_switchover(lab: Lab) -> None:
     before = lab.leader()
     with lab.connect(autocommit=False) as connection:

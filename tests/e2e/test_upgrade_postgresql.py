@@ -11,7 +11,7 @@ import time
 from typing import Any
 
 import pytest
-from support import backups, snapshots, upgrades, workload
+from support import backups, upgrades, workload
 from support.lab import Lab
 from support.ledger import Ledger
 from support.playbook import KILLS, Run, seeded_random
@@ -55,19 +55,6 @@ def upgrade_with_interruptions(lab: Lab) -> None:
         upgrade(lab, upgrade_accept="rehearsal")
     print(f"{len(ledger.acknowledged)} transactions, downtime {ledger.downtime():.0f} s, {len(ledger.errors)} errors")
     assert ledger.lost() == []
-
-
-@pytest.mark.nondestructive
-@pytest.mark.snapshot(snapshots.INSTALLED)
-def test_invalid_requests_are_rejected(lab: Lab) -> None:
-    workload.refused(lab, "(the current value is 'other')", PLAYBOOK, confirm_upgrade="other")
-    workload.refused(lab, "Run it without --limit", PLAYBOOK, "--limit=node1")
-    workload.refused(lab, "cannot be combined", PLAYBOOK, upgrade_action="rehearse", upgrade_method="logical")
-    workload.refused(lab, "cannot be combined", PLAYBOOK, upgrade_action="copy", upgrade_method="in_place")
-    workload.refused(
-        lab, "but cluster_postgresql_version is 17", PLAYBOOK, upgrade_version=18, cluster_postgresql_version=17
-    )
-    workload.refused(lab, "cannot be upgraded", PLAYBOOK, patroni_standby_cluster={"host": "192.0.2.1"})
 
 
 @pytest.mark.shared

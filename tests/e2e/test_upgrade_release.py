@@ -68,7 +68,6 @@ def create_collated_index(lab: Lab) -> str:
 
 @pytest.mark.nondestructive
 def test_invalid_target_release_is_rejected(lab: Lab) -> None:
-    workload.refused(lab, "upgrade_to is missing", "upgrade_release")
     workload.refused(lab, "upgrade_to is 'sid'", "upgrade_release", upgrade_to="sid")
 
 

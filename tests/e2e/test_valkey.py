@@ -166,12 +166,6 @@ def test_host_is_added_and_removed(lab: Lab) -> None:
     assert_converged(lab)
 
 
-@pytest.mark.nondestructive
-def test_removal_below_three_hosts_is_rejected(lab: Lab) -> None:
-    assert "[valkey_primaries]" in lab.play("remove_node", expect="failure", remove_node_host="node3").failures
-    assert len(nodes(lab)) == 6
-
-
 @pytest.mark.shared
 def test_failed_host_is_replaced(lab: Lab) -> None:
     """Clients see errors only until the failover, and lose at most the writes of the last second before the failure."""

@@ -88,6 +88,7 @@ def test_backup_target_passes_no_timeline():
     [
         (FAILOVER, {"kind": "time", "value": 700}, "outside the archive"),
         (FAILOVER, {"kind": "time", "value": 50}, "No backup ended before"),
+        (FAILOVER, {"kind": "time", "value": 10_000}, "is in the future"),
         (FAILOVER, {"kind": "lsn", "value": "1/0"}, "outside the archive"),
         (FAILOVER, {"version": "18"}, "requires PostgreSQL 17"),
         (

@@ -235,6 +235,7 @@ def test_the_old_key_stays_until_the_end(tmp_path):
     ("state", "step", "text"),
     [
         (State(), "switch", "No CA rotation is in progress. Run the playbook with rotate_certificates_ca=begin first"),
+        (State(), "finish", "Run the playbook with rotate_certificates_ca=switch first"),
         (State("begin", NOW, False), "switch", "Rerun the playbook with rotate_certificates_ca=begin"),
         (State("begin", NOW, True), "finish", "Run the playbook with rotate_certificates_ca=switch next"),
         (State("switch", NOW, True), "leaves", "Run the playbook with rotate_certificates_ca=finish next"),

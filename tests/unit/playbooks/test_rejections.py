@@ -1,0 +1,117 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Playbooks reject invalid requests for the lab's cluster, whose hosts are represented by their recorded probes."""
+
+from __future__ import annotations
+
+import json
+import shutil
+from pathlib import Path
+from typing import Any
+
+import pytest
+from support import recorded
+
+from .play_files import PLAYBOOKS, tasks_in_order
+
+DOWN = {"cluster_hosts_down": ["node3"]}
+
+
+@pytest.mark.parametrize(
+    ("playbook", "options", "message"),
+    [
+        ("remove_node", {}, "remove_node_host is ''"),
+        ("remove_node", {"remove_node_host": "node9"}, "remove_node_host is 'node9'"),
+        ("rotate_certificates", {"rotate_certificates_ca": "start"}, "one of (empty), begin, switch, finish"),
+        ("rotate_certificates", {"limit": "node1"}, "Run it without --limit"),
+        ("upgrade_postgresql", {"limit": "node1"}, "Run it without --limit"),
+        ("upgrade_release", {"limit": "backup1", "check": True, "upgrade_to": "forky"}, "Run it without --limit"),
+        ("reboot", {"switchover_engine": "valkey"}, "applies only to switchover.yml"),
+        ("update", DOWN, "cannot run without node3 (listed in cluster_hosts_down)"),
+        ("replace_node", {**DOWN, "replace_node_host": "node1"}, "cannot run without node3"),
+        ("backup", {"cluster_hosts_down": ["backup1"]}, "cannot run without backup1"),
+    ],
+    ids=str,
+)
+def test_specification_rejects(tmp_path: Path, playbook: str, options: dict[str, Any], message: str) -> None:
+    with recorded.start(playbook, tmp_path, **options) as run:
+        error = run.check_specification()
+    assert error.startswith("Nothing was changed.")
+    assert message in error
+
+
+@pytest.mark.parametrize("limit", ["all", "node2"])
+def test_preflight_accepts_the_recorded_cluster(tmp_path: Path, limit: str) -> None:
+    with recorded.start("site", tmp_path, limit=limit) as run:
+        assert run.check_preflight() == ""
+
+
+@pytest.mark.parametrize(
+    ("variables", "message"),
+    [
+        ({"patroni_watchdog": "required"}, "/dev/watchdog is not available in this container"),
+        ({"valkey_mode": "replication"}, "Valkey is installed in cluster mode"),
+        ({"cluster_postgresql_version": "18"}, "or run upgrade_postgresql.yml"),
+    ],
+    ids=str,
+)
+def test_preflight_rejects(tmp_path: Path, variables: dict[str, Any], message: str) -> None:
+    with recorded.start("site", tmp_path, **variables) as run:
+        assert message in run.check_preflight()
+
+
+def test_missing_secrets_are_rejected_and_not_generated(tmp_path: Path) -> None:
+    with recorded.start("site", tmp_path, check=True) as run:
+        (run.secrets / "valkey_admin").unlink()
+        assert "the secret valkey_admin is in use but missing" in run.check_preflight()
+        shutil.rmtree(run.secrets)
+        assert "[authority]" in run.check_preflight()
+        assert not run.secrets.exists()
+
+
+def test_new_balancer_is_rejected_if_limit_excludes_the_others(tmp_path: Path) -> None:
+    inventory = tmp_path / "hosts.json"
+    inventory.write_text(json.dumps({"balancer": {"hosts": {"backup1": None}}}))
+    with recorded.start("site", tmp_path, inventories=[inventory], limit="backup1") as run:
+        assert "[vip_peers]" in run.check_preflight()
+
+
+@pytest.mark.parametrize(("tag", "rule"), [("etcd", "etcd_members"), ("valkey", "valkey_primaries")])
+def test_removal_that_leaves_too_few_hosts_is_rejected(tmp_path: Path, tag: str, rule: str) -> None:
+    with recorded.start("remove_node", tmp_path, tags=[tag], remove_node_host="node3") as run:
+        assert f"[{rule}]" in run.check_preflight(leaving_host="node3")
+
+
+UPGRADE, RESTORE = {"confirm_upgrade": "lab"}, {"confirm_restore": "lab"}
+REMOVAL = {"remove_node_host": "node3"}
+
+
+@pytest.mark.parametrize(
+    ("playbook", "valid", "mistake", "message"),
+    [
+        ("upgrade_postgresql", UPGRADE, {"confirm_upgrade": "other"}, "(the current value is"),
+        ("upgrade_postgresql", {"upgrade_action": "rehearse"}, {"upgrade_method": "logical"}, "cannot be combined"),
+        ("upgrade_postgresql", {"upgrade_action": "copy"}, {"upgrade_method": "in_place"}, "cannot be combined"),
+        (
+            "upgrade_postgresql",
+            {"upgrade_version": 18},
+            {"cluster_postgresql_version": "17"},
+            "but cluster_postgresql_version is",
+        ),
+        ("upgrade_postgresql", UPGRADE, {"patroni_standby_cluster": {"host": "192.0.2.1"}}, "cannot be upgraded"),
+        ("restore_postgresql", RESTORE, {"confirm_restore": ""}, "add -e confirm_restore="),
+        ("restore_postgresql", RESTORE, {"restore_delta": True}, "there is no rollback"),
+        ("restore_postgresql", RESTORE, {"cluster_hosts_down": ["backup1"]}, "Start the backup host first"),
+        ("remove_node", REMOVAL, {"remove_node_host": "backup1"}, "last host in the backup group"),
+        ("remove_node", REMOVAL, {"patroni_synchronous_node_count": 2}, "lower patroni_synchronous_node_count"),
+    ],
+    ids=str,
+)
+def test_assertion_rejects(
+    tmp_path: Path, playbook: str, valid: dict[str, Any], mistake: dict[str, Any], message: str
+) -> None:
+    tasks = tasks_in_order(PLAYBOOKS / f"{playbook}.yml")
+    task = next(task for task in tasks if "ansible.builtin.assert" in task and message in str(task))
+    with recorded.start(playbook, tmp_path / "valid", **valid) as run:
+        assert run.check_assertion(task) == ""
+    with recorded.start(playbook, tmp_path / "invalid", **valid | mistake) as run:
+        assert message in run.check_assertion(task)
