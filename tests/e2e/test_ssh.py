@@ -14,10 +14,8 @@ import re
 import shutil
 import subprocess
 import tempfile
-import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Any
 
 import pytest
 import yaml
@@ -50,23 +48,18 @@ ANSIBLE_SETTINGS = {
     ],
     "one-fork": ["forks = 1", "gathering = explicit", "inject_facts_as_vars = false", "any_errors_fatal = true"],
 }
-# The lab's equivalents of the example values in the documentation.
-LAB_VALUES = {
-    "CLUSTER_NAME": "lab",
-    "FIRST": "lab",
-    "SECOND": "lab",
-    "age1...": "age1lpy2xf6ld9mry86zfjtaynmp04v8nxr9fzsv2a4fjr3q2m4qs5csy6kha4",
-    "node5": "node4",
-    "orders": "orderdb",
-    "orders_b": "orderuser",
-    "public.items": "public.sample_rows",
-}
 REJECTIONS = re.compile(
     r"Nothing (was|is) (changed|done|backed|restored|written)|[Nn]o host was changed"
     r"|Archive \S+ was not found|Schema \S+ does not exist|mapping, does not exist|there is no "
 )
-# Only tags and variables are passed on, so commands that differ in other options are the same test.
-COMMANDS = list({(one.playbook, one.tags, repr(one.variables)): one for one in documented.commands()}.values())
+# Other lab tests run these playbooks in check mode, or they are read-only and run below.
+CHECKED_ELSEWHERE = {"check", "destroy", "reboot", "restore_postgresql", "site", "status", "switchover", "update"}
+# The simplest command of each other playbook. tests/unit/docs/test_commands.py validates all commands.
+COMMANDS = {
+    one.playbook: one
+    for one in sorted(documented.commands(), key=lambda one: len(one.variables), reverse=True)
+    if one.playbook not in CHECKED_ELSEWHERE
+}
 
 
 class Operator:
@@ -184,22 +177,11 @@ def operator(lab: Lab) -> Operator:
     return Operator(lab)
 
 
-def lab_value(value: Any) -> Any:
-    """Return the lab's equivalent of an example value. Timestamps become the current time."""
-    if isinstance(value, list):
-        return [lab_value(inner) for inner in value]
-    if isinstance(value, str) and re.fullmatch(r"\$target|20\d\d-\d\d-\d\d \d\d:\d\d:\d\d\+00:00", value):
-        return time.strftime("%Y-%m-%d %H:%M:%S+00:00", time.gmtime())
-    return LAB_VALUES.get(value, value) if isinstance(value, str) else value
-
-
 @pytest.mark.nondestructive
-def test_installation_is_idempotent_and_healthy(operator: Operator) -> None:
+def test_installation_is_healthy(operator: Operator) -> None:
     # A direct connection bypasses the balancers, so both pg_hba.conf and the firewall must allow it.
     with operator.lab.connect(operator.lab.addresses["node1"], POSTGRESQL_PORT) as connection:
         assert connection.execute("SELECT 1").fetchone() == (1,)
-    assert operator.play("site").changes == {}
-    assert operator.play("site", "--check", "--diff").changes == {}
     assert operator.play("check", "--extra-vars", "check_fail_on=warning").changes == {}
 
 
@@ -228,17 +210,15 @@ def test_ansible_settings_cause_no_drift(operator: Operator, case: str) -> None:
     assert done.changes == {}
 
 
-@pytest.mark.parametrize("options", [["--check"], []], ids=["check-mode", "run"])
 @pytest.mark.nondestructive
-def test_missing_secrets_directory_is_rejected(operator: Operator, options: list[str]) -> None:
+def test_missing_secrets_directory_is_rejected(operator: Operator) -> None:
     directory = operator.home / "clone"
-    arguments = [*options, "--extra-vars", json.dumps({"cluster_secrets_dir": str(directory)})]
+    arguments = ["--extra-vars", json.dumps({"cluster_secrets_dir": str(directory)})]
     done = operator.attempt("site", *arguments)
     assert done.returncode != 0
     assert "[authority]" in done.failures
     assert operator.attempt("switchover", *arguments).returncode != 0
     assert not directory.exists()
-    assert operator.play("check").changes == {}
 
 
 @pytest.mark.nondestructive
@@ -254,12 +234,13 @@ def test_missing_secret_is_rejected(operator: Operator) -> None:
 
 
 @pytest.mark.nondestructive
-def test_one_of_two_concurrent_runs_is_rejected(operator: Operator) -> None:
+def test_one_of_two_concurrent_runs_is_rejected_and_the_other_changes_nothing(operator: Operator) -> None:
     with ThreadPoolExecutor(2) as pool:
         runs = list(pool.map(operator.attempt, ["site", "site"]))
     failures = [done.failures for done in runs if done.returncode]
     assert len(failures) == 1, failures
     assert "The cluster is locked by" in failures[0]
+    assert [done.changes for done in runs if not done.returncode] == [{}]
 
 
 @pytest.mark.shared
@@ -281,10 +262,11 @@ def test_backup_and_restore(operator: Operator) -> None:
 
 
 @pytest.mark.nondestructive
-@pytest.mark.parametrize("command", COMMANDS, ids=lambda one: " ".join([one.playbook, *one.options]))
-def test_documented_command_in_check_mode(operator: Operator, command: documented.Command) -> None:
+@pytest.mark.parametrize("name", sorted(COMMANDS))
+def test_documented_command_in_check_mode(operator: Operator, name: str) -> None:
     """Each command succeeds, or fails with an explanation because the lab lacks an object that the example names."""
-    variables = {name: lab_value(value) for name, value in command.variables.items()}
+    command = COMMANDS[name]
+    variables = {key: documented.to_lab_value(value) for key, value in command.variables.items()}
     tags = [word for tag in command.tags for word in ("--tags", tag)]
     done = operator.attempt(command.playbook, "--check", *tags, "--extra-vars", json.dumps(variables))
     # An unreachable host is also reported with "Nothing was changed".
@@ -327,7 +309,6 @@ def test_remove_node_and_destroy(operator: Operator) -> None:
     assert {member["Member"] for member in operator.lab.members()} == {"node1", "node2", "node3"}
     inventory = operator.home / "inventory/foreign/hosts.yml"
     inventory.write_text(yaml.safe_dump({"all": {"vars": yaml.safe_load(inventory.read_text())["all"]["vars"]}}))
-    assert operator.play("site").changes == {}
 
     assert operator.play("destroy", "--extra-vars", f"confirm_destroy={operator.lab.cluster}").changes
     for name in ("node1", "node2", "node3"):

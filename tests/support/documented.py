@@ -5,9 +5,11 @@ from __future__ import annotations
 
 import re
 import shlex
+import time
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
 import yaml
 
@@ -18,6 +20,17 @@ _PROGRAM = "ansible-playbook "
 _WITH_ARGUMENT = {"-e", "--extra-vars", "--tags", "--limit", "-i", "--inventory"}
 # `update.yml --tags etcd` in a sentence.
 _SHORT = re.compile(r"(?<=`)([a-z_]+)\.yml( -[^`]+)(?=`)")
+# The lab's equivalents of the example values in the documentation.
+LAB_VALUES = {
+    "CLUSTER_NAME": "lab",
+    "FIRST": "lab",
+    "SECOND": "lab",
+    "age1...": "age1lpy2xf6ld9mry86zfjtaynmp04v8nxr9fzsv2a4fjr3q2m4qs5csy6kha4",
+    "node5": "node4",
+    "orders": "orderdb",
+    "orders_b": "orderuser",
+    "public.items": "public.sample_rows",
+}
 
 
 @dataclass(frozen=True)
@@ -43,6 +56,15 @@ def documents() -> list[Path]:
 def commands() -> list[Command]:
     """Return the commands of all documents, in order."""
     return [command for path in documents() for command in _of(path)]
+
+
+def to_lab_value(value: Any) -> Any:
+    """Return the lab's equivalent of an example value. Timestamps become the current time."""
+    if isinstance(value, list):
+        return [to_lab_value(inner) for inner in value]
+    if isinstance(value, str) and re.fullmatch(r"\$target|20\d\d-\d\d-\d\d \d\d:\d\d:\d\d\+00:00", value):
+        return time.strftime("%Y-%m-%d %H:%M:%S+00:00", time.gmtime())
+    return LAB_VALUES.get(value, value) if isinstance(value, str) else value
 
 
 def _of(path: Path) -> Iterator[Command]:

@@ -7,7 +7,9 @@ from pathlib import Path
 
 import pytest
 import yaml
+from ansible_collections.holdfast.persistence.plugins.action._contract import as_text
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.contract import model, names, values
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import definitions
 from support import documented
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -36,7 +38,9 @@ def test_a_command_can_be_typed(command: documented.Command) -> None:
     assert list(names.unknown_tags(command.tags, ran, CONTRACTS)) == []
     options = model.whole(command.playbook, CONTRACTS)
     for name in command.variables.keys() & options.keys():
-        values.cast(name, command.variables[name], options[name])
+        values.parse(name, documented.to_lab_value(command.variables[name]), options[name])
+    assert list(as_text(command.variables, definitions.options())) == []
+    model.variant(command.playbook, CONTRACTS, command.variables)
 
 
 def test_a_command_is_read_as_a_shell_reads_it(tmp_path, monkeypatch) -> None:
