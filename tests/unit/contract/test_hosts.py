@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Which playbooks run while a host is down, or with --limit. tests/e2e/test_hosts_down.py runs the same table on real hosts."""
+"""Which playbooks run while a host is down, or with --limit."""
 
 from __future__ import annotations
 
