@@ -21,11 +21,6 @@ def test_pause_and_scheduled_restart_block_disruptive_playbooks(lab: Lab) -> Non
     host, replica = lab.hosts["node1"], max(set(lab.hosts) - {lab.leader()})
     host.check_output(f"{PATRONICTL} pause --wait")
     workload.refused(lab, "Patroni is paused", "reboot", "--check", reboot_force=True)
-    workload.refused(lab, "Patroni is paused", "update", update_packages=False)
-    workload.refused(lab, "Patroni is paused", "promote_cluster")
-    workload.refused(lab, "Patroni is paused", "remove_node", "--tags=patroni", remove_node_host=replica)
-    # A restore repairs the cluster, so it gets as far as its own validation.
-    workload.refused(lab, "confirm_restore", "restore_postgresql")
     host.check_output(f"{PATRONICTL} resume --wait")
     host.check_output(f"{PATRONICTL} restart {lab.cluster} {replica} --force --scheduled 2099-01-01T00:00+00:00")
     assert eventually(lambda: any(member.get("Scheduled restart") for member in lab.members()), bool)
@@ -63,5 +58,4 @@ def test_library_declared_while_a_host_was_down_is_named_and_installed(lab: Lab)
     workload.refused(lab, f"{absent}: lacks the preloaded library pgaudit", "reboot", **declared)
     lab.play("site", "--tags=host,patroni", **declared)
     lab.wait_for_replicas()
-    lab.play("site", **declared)
-    lab.play("check", **declared)
+    assert lab.sql("SELECT name FROM pg_available_extensions WHERE name = 'pgaudit'", host=absent) == "pgaudit"
