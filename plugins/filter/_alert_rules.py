@@ -30,25 +30,6 @@ options:
     default: docs/runbooks
 """
 
-EXAMPLES = r"""
-- name: Write the alerting rules for an external Prometheus server
-  ansible.builtin.copy:
-    content: "{{ cluster_timings['fast'] | holdfast.persistence._alert_rules | to_nice_yaml }}"
-    dest: /etc/prometheus/holdfast.yml
-    mode: "0644"
-
-- name: List the alert names
-  ansible.builtin.debug:
-    msg: "{{ (cluster_timings['fast'] | holdfast.persistence._alert_rules(30)).groups[0].rules | map(attribute='alert') }}"
-"""
-
-RETURN = r"""
-_value:
-  description: Contents of a Prometheus rule file.
-  type: dict
-  sample: {"groups": [{"name": "holdfast", "rules": []}]}
-"""
-
 from collections.abc import Callable, Mapping
 from typing import Any
 

@@ -13,6 +13,7 @@ version_added: 0.3.0
 author: The holdfast.persistence authors (@holdfast)
 description:
   - This filter is private to the collection. It can change or be removed in any release.
+  - Returns an empty string if the firewall would accept the connection.
 positional: host
 options:
   _input:
@@ -25,18 +26,6 @@ options:
     description: The C(host) section of C(cluster_plan).
     type: dict
     required: true
-"""
-
-EXAMPLES = r"""
-- name: Check that the operator can still log in
-  ansible.builtin.assert:
-    that: "'192.0.2.7 50000 192.0.2.1 22' | holdfast.persistence._lockout(cluster_plan.host) == ''"
-"""
-
-RETURN = r"""
-_value:
-  description: A message that describes the problem and how to fix it, or an empty string if there is no problem.
-  type: str
 """
 
 import ipaddress

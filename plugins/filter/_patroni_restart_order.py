@@ -27,22 +27,6 @@ options:
     required: true
 """
 
-EXAMPLES = r"""
-# cluster and node1_status are the registered results of patroni_cluster_info and _package_status.
-- name: Show the restart order
-  ansible.builtin.debug:
-    msg: "{{ cluster.members | holdfast.persistence._patroni_restart_order({'node1': node1_status}) }}"
-"""
-
-RETURN = r"""
-_value:
-  description:
-    - One dictionary per step, with the keys C(name), C(why) (list of reasons), C(upgrade) (packages), C(restart) (V(patroni) to restart
-      Patroni and PostgreSQL, or V(postgresql) for PostgreSQL only) and C(leads) (whether the member is the leader).
-  type: list
-  elements: dict
-"""
-
 from ..plugin_utils.operations.patroni_restart import order
 
 

@@ -32,22 +32,6 @@ options:
     default: ""
 """
 
-EXAMPLES = r"""
-# cluster and configured are the registered results of valkey_cluster and _valkey_config.
-- name: Show the restart order
-  ansible.builtin.debug:
-    msg: "{{ cluster.nodes | holdfast.persistence._valkey_restart_order({'node1': configured.instances}) }}"
-"""
-
-RETURN = r"""
-_value:
-  description:
-    - One dictionary per step, with the keys C(name), C(host), C(port), C(why) (list of reasons) and C(hand_over) (whether a replica must be
-      promoted before the restart).
-  type: list
-  elements: dict
-"""
-
 from ..plugin_utils.operations.valkey_restart import order, with_roles
 
 

@@ -22,19 +22,6 @@ options:
     required: true
 """
 
-EXAMPLES = r"""
-- name: Show the next steps for this host
-  ansible.builtin.debug:
-    msg: "{{ lookup('holdfast.persistence._decide', 'switchover').steps }}"
-"""
-
-RETURN = r"""
-_raw:
-  description: A dictionary containing the step names for the host (C(steps)) and the values used by those steps.
-  type: list
-  elements: dict
-"""
-
 from ansible.plugins.lookup import LookupBase
 
 from ..plugin_utils.operations import (

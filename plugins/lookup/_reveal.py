@@ -21,20 +21,6 @@ options:
     required: true
 """
 
-EXAMPLES = r"""
-- name: Query etcd
-  holdfast.persistence.etcd_cluster_info:
-  module_defaults:
-    group/holdfast.persistence.etcd: "{{ lookup('holdfast.persistence._reveal', cluster_plan.etcd.connection) }}"
-"""
-
-RETURN = r"""
-_raw:
-  description: The arguments with all secret references resolved.
-  type: list
-  elements: raw
-"""
-
 from ansible.errors import AnsibleError
 from ansible.plugins.lookup import LookupBase
 

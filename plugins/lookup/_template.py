@@ -21,19 +21,6 @@ options:
     required: true
 """
 
-EXAMPLES = r"""
-- name: Show the Valkey configuration
-  ansible.builtin.debug:
-    msg: "{{ lookup('holdfast.persistence._template', 'valkey.conf.j2') }}"
-"""
-
-RETURN = r"""
-_raw:
-  description: The rendered files.
-  type: list
-  elements: str
-"""
-
 from pathlib import Path
 
 from ansible.plugins.lookup import LookupBase

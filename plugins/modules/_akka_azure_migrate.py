@@ -3,7 +3,12 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Export an Akka.Persistence.Azure journal to an archive for PostgreSQL."""
+"""Export an Akka.Persistence.Azure journal to an archive for PostgreSQL.
+
+`foreign_snapshots` maps each persistence ID for which the Azure plugin loads another actor's snapshot to that actor; the archive has
+the correct snapshots. `half_written` lists the IDs whose tags Azure rejected because the ID contains a slash: the plugin reported those
+writes as failed, but their events were stored and are migrated. `left_behind` lists rows that are not journal entries.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +22,6 @@ description:
   - Exports are incremental and skip the data listed in O(known), so you can run the module repeatedly while the application is live. Run a
     final export after stopping the application.
   - If an archive is incomplete or has not been imported yet, the next run appends to it. After the import, delete the archive directory.
-  - The C(akka_azure_migrate) playbook automates the entire migration.
 options:
   connection_string:
     description:
@@ -79,47 +83,6 @@ requirements:
 
 EXAMPLES = r"""
 # Private module.
-"""
-
-RETURN = r"""
-label:
-  description: Archive label.
-  type: str
-  returned: when not in check mode
-path:
-  description: Path to the archive directory.
-  type: str
-  returned: when not in check mode
-events:
-  description: Number of events in the archive, or the expected number in check mode.
-  type: int
-  returned: success
-snapshots:
-  description: Number of snapshots in the archive, or the expected number in check mode.
-  type: int
-  returned: success
-actors:
-  description: Number of persistence IDs in the storage account.
-  type: int
-  returned: success
-foreign_snapshots:
-  description: >-
-    Persistence IDs for which the Azure plugin incorrectly loads another actor's snapshot. Each ID is mapped to the other actor's ID.
-    The archive contains the correct snapshots.
-  type: dict
-  returned: success
-half_written:
-  description:
-    - Persistence IDs whose tags were rejected by Azure because the ID contains C(/). Although the plugin reported these writes as failed,
-      the events were stored and are included in the migration.
-  type: list
-  elements: str
-  returned: success
-left_behind:
-  description: Partition and row keys of rows that are not journal entries. These rows are not migrated.
-  type: list
-  elements: str
-  returned: success
 """
 
 from ansible.module_utils.basic import AnsibleModule

@@ -46,13 +46,6 @@ EXAMPLES = r"""
 # Private module.
 """
 
-RETURN = r"""
-path:
-  description: Path to the APT sources file. Empty if another file already provides the suite.
-  type: str
-  returned: always
-"""
-
 import os
 
 from ansible.module_utils.basic import AnsibleModule

@@ -15,6 +15,7 @@ description:
   - Replaces the current release codename with the target codename in C(/etc/apt/sources.list) and C(/etc/apt/sources.list.d).
   - Mirrors, components, keys and disabled sources are left unchanged.
   - Does not update the package lists or upgrade any packages.
+  - Changes nothing if third-party sources still use the current release, and returns them in C(foreign).
 options:
   former:
     description: Codename of the current release, for example V(bookworm).
@@ -28,16 +29,6 @@ options:
 
 EXAMPLES = r"""
 # Private module.
-"""
-
-RETURN = r"""
-foreign:
-  description:
-    - Third-party APT sources that still use the old release (O(former)). Each entry starts with the file path.
-    - If any are found, no files are changed.
-  type: list
-  elements: str
-  returned: always
 """
 
 from ansible.module_utils.basic import AnsibleModule

@@ -28,10 +28,3 @@ options:
 EXAMPLES = r"""
 # Private module.
 """
-
-RETURN = r"""
-output:
-  description: Parsed JSON output of the command.
-  type: dict
-  returned: success
-"""

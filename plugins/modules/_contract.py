@@ -19,6 +19,7 @@ description:
   - Accepts user-defined variables, variables prefixed with C(ansible_), and those listed in C(preflight_extra_variables).
   - If the C(help) variable is true, the task prints the playbook's options and then fails intentionally to stop the run.
   - This action plugin runs on the controller and makes no changes. Run it once per play.
+  - Returns the C(options), the targeted hosts (C(used)), those that are C(down), and the C(peers) outside C(--limit) that must run.
 options:
   playbook:
     description: Playbook name, without the file extension.
@@ -28,26 +29,4 @@ options:
 
 EXAMPLES = r"""
 # Private module.
-"""
-
-RETURN = r"""
-options:
-  description: Effective option values, converted to their declared types. Includes the options of any playbooks that this playbook runs.
-  type: dict
-  returned: success
-down:
-  description: Hosts that are skipped because they are known to be down.
-  type: list
-  elements: str
-  returned: success
-used:
-  description: The hosts targeted by the playbook.
-  type: list
-  elements: str
-  returned: success
-peers:
-  description: The hosts outside C(--limit) that must be running.
-  type: list
-  elements: str
-  returned: success
 """

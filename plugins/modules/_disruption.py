@@ -37,11 +37,3 @@ options:
 EXAMPLES = r"""
 # Private module.
 """
-
-RETURN = r"""
-services:
-  description: The selected services.
-  type: list
-  elements: str
-  returned: success
-"""

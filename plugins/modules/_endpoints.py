@@ -45,18 +45,6 @@ EXAMPLES = r"""
 # Private module.
 """
 
-RETURN = r"""
-changed_paths:
-  description: Files that were written or deleted. In check mode, the files that would change.
-  type: list
-  elements: str
-  returned: success
-folders:
-  description: Output directories, keyed by application name.
-  type: dict
-  returned: success
-"""
-
 from ansible.module_utils.basic import AnsibleModule
 
 ARGUMENTS = {

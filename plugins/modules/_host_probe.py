@@ -3,7 +3,11 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Gather host facts for the preflight checks."""
+"""Gather host facts for the preflight checks.
+
+plugin_utils/preflight/model.py defines the fields of the result. `secrets`, `address` and `postgresql_version` are what site.yml last
+recorded, and `secrets` has names only. `recovery` is the saved state of an unfinished disaster recovery.
+"""
 
 from __future__ import annotations
 
@@ -12,11 +16,9 @@ module: _host_probe
 short_description: Gather the host facts needed for a deployment
 author: The holdfast.persistence authors (@holdfast)
 description:
-  - Gathers host facts in a single task, including the OS release, memory, clock, file systems, addresses, listening ports and existing data
-    directories.
   - Works on an unconfigured host and makes no changes.
   - The action plugin also estimates the clock offset between the host and the controller, and returns its lower and upper bounds in
-    RV(clock).
+    C(clock).
   - Requires root privileges to identify listening processes and read data directories.
 options:
   paths:
@@ -87,185 +89,13 @@ options:
     description:
       - Set by the action plugin if O(check_packages) is enabled. Contains C(packages), C(release), C(suite), C(suite_packages) and
         C(source).
-      - If this option is set, the module returns only RV(unavailable) and RV(candidates). On a package source error, it returns
-        only RV(source_error).
+      - If this option is set, the module returns only C(unavailable) and C(candidates). On a package source error, it returns
+        only C(source_error).
     type: dict
 """
 
 EXAMPLES = r"""
 # Private module.
-"""
-
-RETURN = r"""
-unavailable:
-  description: >-
-    Packages that APT cannot install. C(reason) is empty if no source provides the package. C(package) is empty if the cause is a package
-    conflict.
-  type: list
-  elements: dict
-  returned: if O(check_packages=true) and packages are missing
-candidates:
-  description: The APT candidate version of each component package.
-  type: dict
-  returned: with RV(unavailable)
-source_error:
-  description: Error reported by APT for C(host_package_source).
-  type: str
-  returned: if the source cannot be reached or verified
-os:
-  description: Operating system release, with V(id), V(codename) and V(name).
-  type: dict
-  returned: always
-architecture:
-  description: CPU architecture.
-  type: str
-  returned: always
-python:
-  description: Version of the Python interpreter that ran the module.
-  type: str
-  returned: always
-memory_mib:
-  description: Usable memory in MiB, capped by the cgroup limit.
-  type: int
-  returned: always
-memory_total_mib:
-  description: Total memory in MiB.
-  type: int
-  returned: always
-cpus:
-  description: Number of usable CPUs.
-  type: int
-  returned: always
-cpus_total:
-  description: Total number of CPUs.
-  type: int
-  returned: always
-systemd:
-  description: Whether systemd is running as PID 1.
-  type: bool
-  returned: always
-container:
-  description: Container type. Empty if the host is not a container.
-  type: str
-  returned: always
-time:
-  description:
-    - The module's start time in seconds since the epoch (V(wall)), its run time in seconds (V(elapsed)), and the kernel's clock
-      synchronization status (V(synchronized), null if unavailable).
-  type: dict
-  returned: always
-clock:
-  description: >-
-    Lower (V(low)) and upper (V(high)) bounds of the clock offset from the controller, in seconds. A positive value means that the host's
-    clock is ahead.
-  type: dict
-  returned: always
-interfaces:
-  description: IP addresses, each with the keys V(name) (interface name), V(address) and V(prefix) (prefix length in bits).
-  type: list
-  elements: dict
-  returned: always
-listeners:
-  description: Listening TCP sockets, each with V(port), V(address), V(process) and V(directory) (the working directory of the process).
-  type: list
-  elements: dict
-  returned: always
-filesystems:
-  description: File systems that contain O(paths), each with V(path), V(mount), V(free_mib), V(size_mib) and V(read_only).
-  type: list
-  elements: dict
-  returned: always
-postgresql_dirs:
-  description:
-    - Existing or candidate PostgreSQL data directories, each with the keys V(path), V(version), V(system_identifier), V(empty), V(real)
-      (resolved path), V(mount) (true for a mount point) and V(wal) (location of C(pg_wal)).
-  type: list
-  elements: dict
-  returned: always
-etcd_dirs:
-  description:
-    - etcd data directories, each with the keys V(path), V(populated), V(configured) (true if etcd is configured to use the directory) and
-      V(owner) (cluster token).
-  type: list
-  elements: dict
-  returned: always
-valkey_dirs:
-  description:
-    - Valkey data directories, each with the keys V(path), V(populated), V(configured) (true if an instance is configured to use the
-      directory) and V(owner). In cluster mode, the owner is V(cluster).
-  type: list
-  elements: dict
-  returned: always
-patroni:
-  description:
-    - V(scope) and V(data_dir) from the Patroni configuration, and the resolved data directory (V(real_dir)).
-    - Empty if Patroni is not configured.
-  type: dict
-  returned: always
-authorities:
-  description: SHA-256 digests of the trusted CA certificates, read from C(ca.crt) in O(tls_dir).
-  type: list
-  elements: str
-  returned: always
-missing_locales:
-  description: Locales in O(initdb) that are not installed.
-  type: list
-  elements: str
-  returned: always
-unreached:
-  description: The O(targets) that are unreachable from the host, each with a V(reason).
-  type: list
-  elements: dict
-  returned: always
-claims:
-  description:
-    - V(address) and V(vip) list the MAC addresses of the other machines that answer for these O(claims), except those of V(peers).
-      The cluster address is checked only if it is new.
-    - V(vip_accepts) is true if the floating IP accepts connections. V(keepalived) is V(managed) or V(foreign) if keepalived is
-      configured. V(own) lists the host's MAC addresses, and V(error) is set if the network could not be queried.
-    - V(foreign) lists the files under C(/etc) in which someone else has configured HAProxy, PgBouncer or Prometheus.
-  type: dict
-  returned: always
-recovery:
-  description: Saved state of the disaster recovery in progress. Empty if there is none.
-  type: dict
-  returned: always
-secrets:
-  description: Names of the secrets that C(site.yml) used to deploy the cluster. Values are not returned.
-  type: list
-  elements: str
-  returned: always
-address:
-  description: The host's cluster address as configured by C(site.yml). Empty before the first deployment.
-  type: str
-  returned: always
-postgresql_version:
-  description: The cluster's PostgreSQL major version as recorded by C(site.yml). Empty if none is recorded.
-  type: str
-  returned: always
-postgresql_programs:
-  description: Major versions of the installed PostgreSQL servers.
-  type: list
-  elements: str
-  returned: always
-managed:
-  description: Current state of the resources managed by this collection. The roles use it to skip unnecessary tasks.
-  type: dict
-  returned: always
-  contains:
-    packages: {description: The installed packages., type: list, elements: str}
-    versions: {description: The version of each installed component., type: dict}
-    package_source: {description: The APT source added by the C(host) role., type: str}
-    dpkg_interrupted: {description: Whether a package installation was interrupted., type: bool}
-    users: {description: Existing system users managed by this collection., type: list, elements: str}
-    files: {description: Files whose presence indicates that the C(host) and C(monitoring) roles have already run., type: list, elements:
-      str}
-    pgbouncer_user: {description: Owner of the PgBouncer private key file., type: str}
-    closed_ports: {description: Whether the internal ports remain closed even if C(host_firewall) is disabled., type: bool}
-    rules_drifted: {description: Whether the active firewall rules differ from the rules file., type: bool}
-    foreign_policy: {description: Whether an unmanaged C(/usr/sbin/policy-rc.d) exists., type: bool}
-    watchdog: {description: Whether O(watchdog_device) is present and in use., type: dict}
-    tuning: {description: The tuning settings last applied by the C(patroni) role., type: dict}
 """
 
 import contextlib
@@ -458,7 +288,12 @@ def find_rivals(address, peers, near, interface=""):
 
 
 def inspect_claims(claims, etc):
-    """Return the `claims` result."""
+    """Return who else uses the addresses and services that the host claims.
+
+    address, vip: the MAC addresses of other machines that answer for them, except peers. vip_accepts: the floating IP accepts connections.
+    keepalived: `managed` or `foreign`, if configured. own: the host's MAC addresses. error: why the network could not be queried.
+    foreign: the files in which someone else has configured HAProxy, PgBouncer or Prometheus.
+    """
     if not claims:
         return {}
     address, vip, config = claims["address"], claims["vip"], read_text(os.path.join(etc, "keepalived/keepalived.conf"))
@@ -604,7 +439,10 @@ def user_id(name):
 
 
 def managed(etc, tls_dir, watchdog_device):
-    """Return the state of the resources managed by the roles."""
+    """Return the state of the resources managed by the roles, which use it to skip unnecessary tasks.
+
+    files: those that show that the host and monitoring roles have run. closed_ports: the internal ports stay closed without host_firewall.
+    """
     key, policy = os.path.join(tls_dir, "pgbouncer.pem"), read_text("/usr/sbin/policy-rc.d")
     owner = os.stat(key).st_uid if os.path.exists(key) else -1
     status = read_text("/var/lib/dpkg/status")

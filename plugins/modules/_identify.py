@@ -30,10 +30,3 @@ options:
 EXAMPLES = r"""
 # Private module.
 """
-
-RETURN = r"""
-cluster:
-  description: The cluster that the host belongs to, or an empty string.
-  type: str
-  returned: success
-"""

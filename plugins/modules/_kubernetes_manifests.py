@@ -25,24 +25,3 @@ options:
 EXAMPLES = r"""
 # Private module.
 """
-
-RETURN = r"""
-folder:
-  description: Directory containing the manifests.
-  type: str
-  returned: success
-changed_paths:
-  description: Files that were written. In check mode, the files that would be written.
-  type: list
-  elements: str
-  returned: success
-stale:
-  description: Obsolete files from a previous run. They must be deleted manually.
-  type: list
-  elements: str
-  returned: success
-issued:
-  description: The reason each certificate was issued, keyed by certificate purpose. Also reported in check mode.
-  type: dict
-  returned: success
-"""

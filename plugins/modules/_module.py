@@ -20,10 +20,3 @@ options: {}
 EXAMPLES = r"""
 # Private module.
 """
-
-RETURN = r"""
-msg:
-  description: The message returned by the underlying module.
-  type: str
-  returned: failure
-"""

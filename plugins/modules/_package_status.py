@@ -45,24 +45,6 @@ EXAMPLES = r"""
 # Private module.
 """
 
-RETURN = r"""
-newer:
-  description: Names of the packages that would be upgraded.
-  type: list
-  elements: str
-  returned: success
-outdated:
-  description: Names of the services that need a restart.
-  type: list
-  elements: str
-  returned: success
-reasons:
-  description: Available upgrades and the reasons why services need a restart, one per line.
-  type: list
-  elements: str
-  returned: success
-"""
-
 import os
 from typing import Any
 

@@ -31,11 +31,3 @@ options:
 EXAMPLES = r"""
 # Private module.
 """
-
-RETURN = r"""
-changes:
-  description: Changes made in the secrets directory.
-  type: list
-  elements: str
-  returned: success
-"""

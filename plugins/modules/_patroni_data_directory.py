@@ -3,7 +3,10 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Verify that a data directory belongs to this cluster before Patroni starts."""
+"""Verify that a data directory belongs to this cluster before Patroni starts.
+
+`has_data` is true if this directory or any member that responds has data, in which case no member may run initdb.
+"""
 
 from __future__ import annotations
 
@@ -38,7 +41,7 @@ options:
   undo_bootstrap:
     description:
       - Whether to release Patroni's bootstrap lock and rename O(path) and O(wal_path). Empty directories are not renamed.
-      - Use this only if a previous call returned RV(bootstrap_interrupted=true).
+      - Use this only if a previous call returned C(bootstrap_interrupted=true).
     type: bool
     default: false
   wal_path:
@@ -51,42 +54,6 @@ extends_documentation_fragment:
 
 EXAMPLES = r"""
 # Private module.
-"""
-
-RETURN = r"""
-state:
-  description: V(running) if Patroni is running, V(empty) if the directory is empty or missing, or V(ours) if it contains this cluster's
-    data.
-  type: str
-  returned: success
-bootstrap_interrupted:
-  description: Whether a Patroni bootstrap was interrupted and cannot be resumed. In that case, RV(state) is V(empty).
-  type: bool
-  returned: success
-new_cluster:
-  description: True if RV(state) is V(empty), Patroni is not running on this host, and no peer has data.
-  type: bool
-  returned: success
-has_data:
-  description: Whether O(path) or any member that responds has data. If so, no member may run C(initdb).
-  type: bool
-  returned: success
-parent:
-  description: Parent directory of O(path), or an empty string if the parent does not exist.
-  type: str
-  returned: success
-system_identifier:
-  description: System identifier of the data directory, or an empty string if there is none.
-  type: str
-  returned: success
-stale_certificate:
-  description: True if Patroni is not yet serving the certificate in O(client_cert).
-  type: bool
-  returned: if Patroni is running
-certificates:
-  description: Digest of the contents of O(ca_cert) and O(client_cert), used to detect changes.
-  type: str
-  returned: success
 """
 
 import hashlib

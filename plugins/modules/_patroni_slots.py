@@ -60,14 +60,6 @@ EXAMPLES = r"""
 # Private module.
 """
 
-RETURN = r"""
-new:
-  description: Slots that were missing from Patroni's configuration.
-  type: list
-  elements: str
-  returned: success
-"""
-
 import base64
 import contextlib
 import time

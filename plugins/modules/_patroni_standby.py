@@ -51,13 +51,6 @@ EXAMPLES = r"""
 # Private module.
 """
 
-RETURN = r"""
-msg:
-  description: Summary of the result and the next steps.
-  type: str
-  returned: always
-"""
-
 import contextlib
 import time
 from collections.abc import Callable, Mapping

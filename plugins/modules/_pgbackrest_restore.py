@@ -3,7 +3,11 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Module that runs one step of a restore on one host."""
+"""Module that runs one step of a restore on one host.
+
+The preview step returns `problem` if this host cannot restore any backup. With `unreadable` or `in_use`, that is an error even if
+another repository is usable.
+"""
 
 from __future__ import annotations
 
@@ -79,7 +83,7 @@ options:
     description:
       - Addresses of this cluster's hosts. The V(plan) and V(guard) steps fail if a primary at any other address is using a repository,
         or, while no host has Patroni, if any primary is.
-      - If this option is set, the V(preview) step reports such a primary as a RV(problem).
+      - If this option is set, the V(preview) step reports such a primary as a C(problem).
     type: list
     elements: str
   sources:
@@ -103,7 +107,7 @@ options:
     type: bool
     default: true
   hosts:
-    description: The RV(host) value returned by each reachable PostgreSQL host. Used by the V(plan) and V(guard) steps.
+    description: The C(host) value returned by each reachable PostgreSQL host. Used by the V(plan) and V(guard) steps.
     type: list
     elements: dict
     default: []
@@ -162,7 +166,7 @@ options:
     type: bool
     default: false
   restore:
-    description: The RV(restore) value returned by the restore host. Used by the steps that follow V(plan).
+    description: The C(restore) value returned by the restore host. Used by the steps that follow V(plan).
     type: dict
     default: {}
   probes:
@@ -206,47 +210,6 @@ options:
 
 EXAMPLES = r"""
 # Private module.
-"""
-
-RETURN = r"""
-recovery_point:
-  description: WAL position at which recovery ended.
-  type: str
-  returned: for V(serve), on the restore host
-host:
-  description: State of the data directory and the most recent restore on this host.
-  type: dict
-  returned: O(step=inspect)
-steps:
-  description: The remaining steps for this host, in order.
-  type: list
-  elements: str
-  returned: O(step=plan)
-restore:
-  description: State of the restore. The plan is included only for the host that restores the backup (see the C(host) key).
-  type: dict
-  returned: O(step=plan)
-summary:
-  description: Human-readable summary of the planned restore.
-  type: str
-  returned: O(step=plan), and O(step=preview) if a suitable backup exists
-problem:
-  description: Error message explaining why this host cannot restore any backup in O(sources). The result may differ on other hosts.
-  type: str
-  returned: O(step=preview) if no suitable backup exists
-unreadable:
-  description: Whether RV(problem) is caused by an unreadable repository. This is an error even if another repository is usable.
-  type: bool
-  returned: O(step=preview) if a repository is unreadable
-in_use:
-  description: Whether RV(problem) is that another cluster is using a repository. This is an error even if another repository is usable.
-  type: bool
-  returned: O(step=preview) if a repository is in use
-removed:
-  description: The directories that were deleted.
-  type: list
-  elements: str
-  returned: O(step=cleanup)
 """
 
 import json

@@ -25,14 +25,6 @@ EXAMPLES = r"""
 # Private module.
 """
 
-RETURN = r"""
-changes:
-  description: Changes that were made. In check mode, the changes that would be made.
-  type: list
-  elements: str
-  returned: success
-"""
-
 from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils.postgresql.limited import set_owner_path

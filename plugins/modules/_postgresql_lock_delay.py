@@ -45,13 +45,6 @@ EXAMPLES = r"""
 # Private module.
 """
 
-RETURN = r"""
-kept:
-  description: Number of locks held.
-  type: int
-  returned: success
-"""
-
 from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils.postgresql.lock_delay import delay

@@ -37,14 +37,6 @@ EXAMPLES = r"""
 # Private module.
 """
 
-RETURN = r"""
-changes:
-  description: Changes that were made. In check mode, the changes that would be made.
-  type: list
-  elements: str
-  returned: success
-"""
-
 import contextlib
 import time
 

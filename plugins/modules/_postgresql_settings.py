@@ -51,18 +51,6 @@ EXAMPLES = r"""
 # Private module.
 """
 
-RETURN = r"""
-checked:
-  description: Whether the settings were checked against a running server. The module does not fail if no server is running yet.
-  type: bool
-  returned: always
-problems:
-  description: Validation errors, including the expected values.
-  type: list
-  elements: str
-  returned: always
-"""
-
 import os
 from collections.abc import Iterator
 from typing import Any

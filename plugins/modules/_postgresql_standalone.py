@@ -15,7 +15,6 @@ description:
   - Used by C(adopt.yml) to manage a server that uses the Debian directory layout (C(/etc/postgresql/VERSION/NAME)).
   - Adds a drop-in file to C(conf.d), prepends a block to C(pg_hba.conf), creates the C(replicator) user, and updates C(start.conf) at
     cutover. The data directory is never modified directly.
-  - The module is idempotent and can be rerun after an interruption.
 options:
   state:
     description:
@@ -72,33 +71,6 @@ options:
 
 EXAMPLES = r"""
 # Private module.
-"""
-
-RETURN = r"""
-status:
-  description: Final server status, as reported by C(pg_lsclusters).
-  type: str
-  returned: success
-port:
-  description: The server port.
-  type: int
-  returned: success
-adopted:
-  description: Whether the server was stopped by this module.
-  type: bool
-  returned: success
-position:
-  description: WAL position at shutdown. Returned if O(state) is V(stopped) or the server is already stopped.
-  type: str
-  returned: success
-system:
-  description: The system identifier. Empty if the server is not running.
-  type: str
-  returned: success
-settings:
-  description: Settings from the server's configuration files, for use in the inventory.
-  type: dict
-  returned: when O(state=checked) and the server is running
 """
 
 import json

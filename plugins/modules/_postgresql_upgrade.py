@@ -3,7 +3,10 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Run the per-host steps of a PostgreSQL major upgrade."""
+"""Run the per-host steps of a PostgreSQL major upgrade.
+
+`can_lead_back` is true if the old data on this host is intact and contains all client writes.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +27,7 @@ options:
         of the schema into an empty cluster running the new version.
       - V(prepare) initializes the new cluster on the primary and runs a checkpoint on every host.
       - V(stop) stops Patroni and PostgreSQL. Patroni must be paused.
-      - V(upgrade) runs C(pg_upgrade) on the stopped primary. Errors are returned in RV(problem).
+      - V(upgrade) runs C(pg_upgrade) on the stopped primary. Errors are returned in C(problem).
       - V(link) builds the new data directory on a replica.
       - V(start) starts Patroni with the new data directory. If O(lead) is set, client connections are blocked.
       - V(sort) waits for the new primary, rebuilds indexes whose sort order may have changed, and collects initial statistics.
@@ -74,40 +77,6 @@ extends_documentation_fragment:
 
 EXAMPLES = r"""
 # Private module.
-"""
-
-RETURN = r"""
-state:
-  description: Upgrade state of this host, including the current stage (C(reached)). Empty if no upgrade has been started.
-  type: dict
-  returned: success
-under_way:
-  description: Whether an upgrade is in progress on this host.
-  type: bool
-  returned: success
-can_lead_back:
-  description: Whether the old data on this host is intact and contains all client writes.
-  type: bool
-  returned: success
-problems:
-  description: Problems that block the upgrade.
-  type: list
-  elements: str
-  returned: O(step=plan)
-plan:
-  description:
-    - Settings for the new cluster, indexes to rebuild before allowing writes, and estimated downtime in seconds.
-    - Empty if the new version is not installed yet.
-  type: dict
-  returned: O(step=plan) with O(lead)
-problem:
-  description: The C(pg_upgrade) error, or an empty string on success. After a failure, use O(step=back) to roll back.
-  type: str
-  returned: O(step=upgrade)
-extensions:
-  description: Extensions with an available update, keyed by database.
-  type: dict
-  returned: O(step=statistics)
 """
 
 import base64

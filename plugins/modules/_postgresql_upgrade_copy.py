@@ -3,7 +3,11 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Run the steps of a PostgreSQL major upgrade using logical replication."""
+"""Run the steps of a PostgreSQL major upgrade using logical replication.
+
+The prove step returns the number of tables that concurrent writes or the time limit kept it from verifying (`busy`). The switch step
+returns `opened` as false if no replica streamed in time; _postgresql_upgrade must then allow connections.
+"""
 
 from __future__ import annotations
 
@@ -63,7 +67,7 @@ options:
         type: int
         default: 5432
       system:
-        description: System identifier of the new primary, as returned in RV(state) by O(step=make).
+        description: System identifier of the new primary, as returned in C(state) by O(step=make).
         type: str
         required: true
   compare_seconds:
@@ -113,49 +117,6 @@ extends_documentation_fragment:
 
 EXAMPLES = r"""
 # Private module.
-"""
-
-RETURN = r"""
-state:
-  description: Upgrade state of this host, including the current stage (C(reached)). Empty if no upgrade has been started.
-  type: dict
-  returned: success
-under_way:
-  description: Whether an upgrade is in progress on this host.
-  type: bool
-  returned: success
-can_lead_back:
-  description: Whether the old data on this host is intact and contains all client writes.
-  type: bool
-  returned: success
-problems:
-  description: Problems that block the upgrade.
-  type: list
-  elements: str
-  returned: O(step=plan)
-plan:
-  description:
-    - The plan used by the other steps. Includes the number of bytes to copy, as well as the estimated copy time (C(copying)) and downtime
-      (C(stop)) in seconds.
-    - C(restarts) indicates whether the old server must first restart to change C(wal_level). C(keyless) lists tables without a key,
-      which are more expensive to replicate.
-    - Empty if the new version is not installed yet.
-  type: dict
-  returned: O(step=plan) with O(lead)
-busy:
-  description: Number of tables that could not be verified because of concurrent writes or the time limit.
-  type: int
-  returned: O(step=prove)
-seconds:
-  description: Client downtime in seconds.
-  type: float
-  returned: O(step=switch) with O(lead)
-opened:
-  description:
-    - Whether the upgraded cluster accepts writes. The value is false if no replica started streaming in time. In that case, use
-      M(holdfast.persistence._postgresql_upgrade) to allow connections.
-  type: bool
-  returned: O(step=switch) with O(lead)
 """
 
 import os

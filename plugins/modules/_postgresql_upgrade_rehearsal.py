@@ -54,25 +54,6 @@ EXAMPLES = r"""
 # Private module.
 """
 
-RETURN = r"""
-problem:
-  description: The reason a new rehearsal is required. Empty if the last rehearsal succeeded and is recent enough.
-  type: str
-  returned: with O(step=inspect), and in check mode
-backup:
-  description: Backup label.
-  type: str
-  returned: after a rehearsal
-seconds:
-  description: Duration of the upgrade (C(upgrade)) and index rebuilds (C(sort)), and the estimated downtime (C(stop)).
-  type: dict
-  returned: after a rehearsal
-indexes:
-  description: Number of indexes rebuilt.
-  type: int
-  returned: after a rehearsal
-"""
-
 import os
 from functools import partial
 from typing import Any

@@ -12,19 +12,11 @@ module: _progress
 short_description: Print the progress of the collection's long-running modules
 author: The holdfast.persistence authors (@holdfast)
 description:
-  - Do not call this module directly. It documents the C(_progress) action plugin, which runs the long-running modules listed in
-    C(meta/runtime.yml).
+  - C(meta/runtime.yml) routes the long-running modules through this action plugin.
   - Prints the progress, rate and remaining time every 10 seconds, or the elapsed time if no progress information is available.
 options: {}
 """
 
 EXAMPLES = r"""
 # Private module.
-"""
-
-RETURN = r"""
-msg:
-  description: The message returned by the underlying module.
-  type: str
-  returned: failure
 """

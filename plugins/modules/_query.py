@@ -13,7 +13,7 @@ short_description: Query cluster members in turn until one responds
 author: The holdfast.persistence authors (@holdfast)
 description:
   - Runs a read-only module against each candidate in turn and returns the first successful result.
-  - The task succeeds even if no candidate responds. The errors are returned in RV(errors) for use in status reports and health checks.
+  - The task succeeds even if no candidate responds. The errors are returned in C(errors) for use in status reports and health checks.
   - An unreachable host does not cause a failure and remains in the play.
 options:
   module:
@@ -35,20 +35,4 @@ options:
 
 EXAMPLES = r"""
 # Private module.
-"""
-
-RETURN = r"""
-answered_by:
-  description: Option values used in the successful attempt, separated by colons. Empty if every attempt failed.
-  type: str
-  returned: always
-result:
-  description: The module's result. Empty if every attempt failed.
-  type: dict
-  returned: always
-errors:
-  description: Errors from the failed attempts.
-  type: list
-  elements: str
-  returned: always
 """

@@ -21,7 +21,3 @@ options:
 EXAMPLES = r"""
 # Private module.
 """
-
-RETURN = r"""
-msg: {description: The error message., type: str, returned: failure}
-"""

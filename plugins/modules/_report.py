@@ -52,14 +52,3 @@ options:
 EXAMPLES = r"""
 # Private module.
 """
-
-RETURN = r"""
-msg:
-  description: The number of findings per severity. If O(view=check) fails, the message lists the findings that caused the failure.
-  type: str
-  returned: failure, or O(view=report)
-path:
-  description: Path of the HTML report.
-  type: str
-  returned: O(view=report)
-"""

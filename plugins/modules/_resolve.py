@@ -27,10 +27,3 @@ options:
 EXAMPLES = r"""
 # Private module.
 """
-
-RETURN = r"""
-plans:
-  description: Plans for all hosts in the play, keyed by hostname.
-  type: dict
-  returned: success
-"""

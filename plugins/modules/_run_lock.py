@@ -44,17 +44,6 @@ EXAMPLES = r"""
 # Private module.
 """
 
-RETURN = r"""
-taken:
-  description: Whether the lock was newly acquired. False if this run already held it.
-  type: bool
-  returned: success
-holder:
-  description: Identifier of the run that holds the lock.
-  type: str
-  returned: when another run holds the lock
-"""
-
 import json
 import os
 import time

@@ -60,14 +60,6 @@ EXAMPLES = r"""
 # Private module.
 """
 
-RETURN = r"""
-written:
-  description: Names of the recovered files. In check mode, the files that would be recovered.
-  returned: success
-  type: list
-  elements: str
-"""
-
 import glob
 import os
 from typing import Any

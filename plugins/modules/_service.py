@@ -39,7 +39,7 @@ options:
       - C(restart_by) is a command that replaces C(systemctl restart). C(guard) is a command that runs before a restart and must succeed
         within C(guard_timeout) seconds. C(starts) lists the units that this unit activates. A change to their unit files also triggers
         C(systemctl daemon-reload).
-      - Actions listed in C(defer), such as C(restart), are skipped, and the affected units are returned in RV(deferred).
+      - Actions listed in C(defer), such as C(restart), are skipped, and the affected units are returned in C(deferred).
     type: list
     elements: raw
     default: []
@@ -79,21 +79,4 @@ options:
 
 EXAMPLES = r"""
 # Private module.
-"""
-
-RETURN = r"""
-changed_paths:
-  description: The files that were written.
-  type: list
-  elements: str
-  returned: success
-units:
-  description: The C(state) of each unit, the C(actions) taken and the C(reasons) for those actions.
-  type: dict
-  returned: success
-deferred:
-  description: Units whose actions were deferred, in the same format as O(units).
-  type: list
-  elements: dict
-  returned: success
 """

@@ -75,14 +75,6 @@ EXAMPLES = r"""
 # Private module.
 """
 
-RETURN = r"""
-replaced:
-  description: The programs that were installed or deleted. See M(holdfast.persistence._service) for the other return values.
-  type: list
-  elements: str
-  returned: always
-"""
-
 import compileall
 import contextlib
 import copy

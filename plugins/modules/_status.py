@@ -58,24 +58,6 @@ EXAMPLES = r"""
 # Private module.
 """
 
-RETURN = r"""
-answers:
-  description:
-    - The C(result) of each query and the C(errors) from failed attempts. A failed query has an empty C(result).
-    - If several servers were tried, C(answered_by) identifies the one that responded.
-  type: dict
-  returned: success
-ineligible:
-  description: The reason why a member must not be promoted, by member name.
-  type: dict
-  returned: if O(enforce=true)
-errors:
-  description: Errors that occurred while querying the host.
-  type: list
-  elements: str
-  returned: success
-"""
-
 import json
 
 from ansible.module_utils.basic import AnsibleModule

@@ -99,13 +99,6 @@ EXAMPLES = r"""
 # Private module.
 """
 
-RETURN = r"""
-problems:
-  description: Problems found, keyed by server name.
-  type: dict
-  returned: always
-"""
-
 import contextlib
 import os
 import tempfile

@@ -15,7 +15,6 @@ description:
   - Maintains a CA in a directory on the controller. Issues a new certificate and copies it to the host if the current one is missing, is
     about to expire, or no longer matches the configuration.
   - Each certificate is stored in the same file as its private key, so an interrupted run cannot leave a mismatched pair.
-  - All of a host's certificates are deployed in a single module invocation.
   - With O(provider=own), the certificates come from an external CA and are only validated and deployed.
   - If C(HOLDFAST_CA_PASSPHRASE) is set in the controller's environment, it is used to encrypt the CA keys.
 options:
@@ -113,18 +112,6 @@ requirements:
 
 EXAMPLES = r"""
 # Private module.
-"""
-
-RETURN = r"""
-issued:
-  description: The reason for issuing each certificate, keyed by service. Also returned in check mode.
-  type: dict
-  returned: always
-changed_paths:
-  description: Files that were written on the host. In check mode, the files that would be written.
-  type: list
-  elements: str
-  returned: always
 """
 
 from ansible.module_utils.basic import AnsibleModule

@@ -14,7 +14,6 @@ author: The holdfast.persistence authors (@holdfast)
 description:
   - Updates the CA directory. M(holdfast.persistence._tls_files) then issues and deploys the certificates that the step requires.
   - To resume an interrupted step, rerun it. No other step can start until the current one has been verified.
-  - Used by the C(rotate_certificates.yml) playbook. Runs on the controller and does not connect to any host.
 options:
   folder:
     description: Directory on the controller containing C(ca.crt) and C(ca.key).
@@ -46,18 +45,6 @@ requirements:
 
 EXAMPLES = r"""
 # Private module.
-"""
-
-RETURN = r"""
-step:
-  description: The step in progress, or an empty string.
-  type: str
-  returned: success
-steps:
-  description: Changes that were made in the directory. In check mode, the changes that would be made.
-  type: list
-  elements: str
-  returned: success
 """
 
 from ansible.module_utils.basic import AnsibleModule

@@ -3,7 +3,11 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Configure the Valkey instances on a host, applying changes at runtime where possible."""
+"""Configure the Valkey instances on a host, applying changes at runtime where possible.
+
+`intact` is true if every instance has a usable nodes.conf or, in replication mode, has been started before. An instance's `restart`
+lists the settings that need a restart, and includes `program` if the server binary has been replaced.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +18,7 @@ author: The holdfast.persistence authors (@holdfast)
 description:
   - Writes each instance's configuration file and the shared ACL file, and creates the data directories.
   - Applies the settings and ACL to running servers and reloads changed certificates, without disconnecting clients.
-  - Never restarts a server. Instances that require a restart are returned in RV(restart_needed).
+  - Never restarts a server. Instances that require a restart are returned in C(restart_needed).
   - Compares settings with the running server, so it detects and corrects drift caused by an interrupted run or a manual C(CONFIG SET).
     Settings are applied at runtime first, so a value that the server rejects is never written to its configuration file.
   - Connects over Unix sockets (the C(unixsocket) directive in O(config)), so no certificate is required.
@@ -123,51 +127,6 @@ options:
 
 EXAMPLES = r"""
 # Private module.
-"""
-
-RETURN = r"""
-instances:
-  description: The state of each instance and the changes applied to it. In check mode, the changes that would be applied.
-  type: list
-  elements: dict
-  returned: always
-  contains:
-    port:
-      description: Port that the instance listens on.
-      type: int
-    running:
-      description: Whether the server is running.
-      type: bool
-    maxmemory:
-      description: Maximum dataset size, in bytes.
-      type: int
-    live:
-      description: Names of the settings applied at runtime.
-      type: list
-      elements: str
-    restart:
-      description:
-        - Names of the settings that require a restart. Includes C(program) if the server binary has been replaced, for example by
-          a package upgrade.
-      type: list
-      elements: str
-    loaded:
-      description: Files that the running server reloaded.
-      type: list
-      elements: str
-restart_needed:
-  description: Ports of the running instances that need a restart.
-  type: list
-  elements: int
-  returned: always
-intact:
-  description: Whether every instance has a usable C(nodes.conf). In replication mode, whether every instance has been started before.
-  type: bool
-  returned: always
-running:
-  description: Whether all instances are running.
-  type: bool
-  returned: always
 """
 
 import grp

@@ -29,13 +29,6 @@ EXAMPLES = r"""
 # Private module.
 """
 
-RETURN = r"""
-deleted:
-  description: Number of keys deleted. In check mode, the number that would be deleted.
-  type: int
-  returned: success
-"""
-
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule, missing_required_lib

@@ -83,13 +83,6 @@ EXAMPLES = r"""
 # Private module.
 """
 
-RETURN = r"""
-made:
-  description: Node IDs of the instances whose C(nodes.conf) was rebuilt, keyed by port.
-  returned: success
-  type: dict
-"""
-
 import os
 import time
 from collections.abc import Mapping, Sequence

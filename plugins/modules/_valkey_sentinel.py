@@ -45,13 +45,6 @@ EXAMPLES = r"""
 # Private module.
 """
 
-RETURN = r"""
-primary:
-  description: The primary according to this host's Sentinel. Empty in check mode if the state file does not exist yet.
-  type: str
-  returned: success
-"""
-
 import os
 import pwd
 from typing import Any

@@ -12,8 +12,7 @@ import pytest
 import yaml
 
 ROOT = Path(__file__).resolve().parents[3]
-MODULES = sorted((ROOT / "plugins/modules").glob("*.py"))
-PUBLIC = [path for path in MODULES if not path.name.startswith("_")]
+PUBLIC = sorted((ROOT / "plugins/modules").glob("[!_]*.py"))
 PREFIX = "holdfast.persistence."
 TYPES: dict[str, type | tuple[type, ...]] = {
     "str": str,
@@ -82,7 +81,7 @@ def test_a_module_shows_what_each_value_looks_like(path: Path) -> None:
     assert wrong == {}
 
 
-@pytest.mark.parametrize("path", MODULES, ids=lambda path: path.stem)
+@pytest.mark.parametrize("path", PUBLIC, ids=lambda path: path.stem)
 def test_return_values_do_not_override_the_task_status(path: Path) -> None:
     """ansible-core 2.19 treats any nonempty value under one of these keys as the status of the task, even if `changed` is true."""
     assert documentation(path, "RETURN").keys() & {"failed", "skipped", "unreachable"} == set()
