@@ -8,7 +8,7 @@ from __future__ import annotations
 
 
 class ModuleDocFragment:
-    """The holdfast.persistence.events documentation fragment."""
+    """The holdfast.persistence.events documentation fragment and its akka section."""
 
     DOCUMENTATION = r"""
 options:
@@ -70,4 +70,21 @@ attributes:
   diff_mode:
     description: Shows the state before and after the change.
     support: full
+"""
+
+    AKKA = r"""
+options:
+  mapping:
+    description: Table mapping used by the application. For an import, it must match the archive.
+    type: str
+    choices: [default, postgresql]
+    default: default
+  schema:
+    description: Journal schema. Defaults to V(public), or to V(akka_journal) with the V(postgresql) mapping.
+    type: str
+    default: ''
+  snapshot_schema:
+    description: Schema that contains the snapshot table. Defaults to O(schema), or to V(akka_snapshots) with the V(postgresql) mapping.
+    type: str
+    default: ''
 """

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 
 class ModuleDocFragment:
-    """The connection options."""
+    """The connection options, and a section for the modules that pause PgBouncer."""
 
     DOCUMENTATION = r"""
 options:
@@ -34,4 +34,32 @@ options:
     description: Timeout in seconds for each request.
     type: float
     default: 5.0
+"""
+
+    POOLS = r"""
+options:
+  pools:
+    description: PgBouncer instances to pause while the primary changes.
+    type: dict
+    suboptions:
+      hosts:
+        description: Mapping of load balancer names to addresses.
+        type: dict
+        required: true
+      port:
+        description: PgBouncer's port.
+        type: int
+        default: 6432
+      user:
+        description: Console user. Must be listed in PgBouncer's C(admin_users).
+        type: str
+        default: pgbouncer_console
+      password:
+        description: Password for the console user.
+        type: str
+        required: true
+      pause_timeout:
+        description: Maximum number of seconds to wait for open transactions before canceling the pause and the operation.
+        type: float
+        default: 5
 """

@@ -65,6 +65,11 @@ options:
     type: list
     elements: str
     default: []
+  replica:
+    description: Type of replica to wait for before allowing writes. Use V(synchronous) if synchronous replication is enabled.
+    type: str
+    choices: [none, streaming, synchronous]
+    default: none
   jobs:
     description: Number of tables or databases to process in parallel. V(0) runs one job per CPU core.
     type: int

@@ -15,10 +15,8 @@ description:
   - Compares the collation versions in the catalogs with those of the installed libraries, rebuilds the affected indexes, and records the
     new versions.
   - Indexes are rebuilt concurrently unless they back an exclusion constraint. The module does nothing on a replica.
-options:
-  login_unix_socket: {description: Directory containing the PostgreSQL Unix socket., type: path, default: /var/run/postgresql}
-  login_port: {description: PostgreSQL port., type: int, default: 5432}
-  login_user: {description: Superuser to log in as., type: str, default: postgres}
+extends_documentation_fragment:
+  - holdfast.persistence.postgresql
 """
 
 EXAMPLES = r"""

@@ -28,9 +28,8 @@ options:
       password: {description: Password for C(pgbouncer_console)., type: str, required: true}
       ca_cert: {description: Path to the CA certificates., type: path, required: true}
       client_cert: {description: Path to the client certificate and its key., type: path, required: true}
-  login_unix_socket: {description: Directory containing the PostgreSQL Unix socket., type: path, default: /var/run/postgresql}
-  login_port: {description: PostgreSQL port., type: int, default: 5432}
-  login_user: {description: Superuser to log in as., type: str, default: postgres}
+extends_documentation_fragment:
+  - holdfast.persistence.postgresql
 """
 
 EXAMPLES = r"""

@@ -31,20 +31,8 @@ options:
       - PostgreSQL library directory on this host. If set, the module also checks that preloaded libraries are installed and that
         any required huge pages are reserved. These checks do not need a running server.
     type: path
-  login_unix_socket:
-    description: Directory containing the PostgreSQL Unix socket.
-    type: path
-    default: /var/run/postgresql
-  login_port:
-    description: PostgreSQL port, which determines the socket file name.
-    type: int
-    default: 5432
-  login_user:
-    description: User to log in as.
-    type: str
-    default: postgres
-requirements:
-  - psycopg (3) or psycopg2 on the host that runs the module
+extends_documentation_fragment:
+  - holdfast.persistence.postgresql
 """
 
 EXAMPLES = r"""
@@ -59,7 +47,7 @@ from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils.postgresql import slots
 from ..module_utils.postgresql.reader import read_settings
-from ..module_utils.postgresql.session import DATABASES, connect
+from ..module_utils.postgresql.session import DATABASES, LOGIN, connect
 from ..module_utils.postgresql.settings import ESSENTIAL_LIBRARIES, host_problems, library_names, parse_pages, problems
 from ..module_utils.postgresql.state import TRANSIENT_SLOTS
 
@@ -113,9 +101,7 @@ def main() -> None:
             "parameters": {"type": "dict", "required": True},
             "extension_prefixes": {"type": "list", "elements": "str", "default": []},
             "library_dir": {"type": "path"},
-            "login_unix_socket": {"type": "path", "default": "/var/run/postgresql"},
-            "login_port": {"type": "int", "default": 5432},
-            "login_user": {"type": "str", "default": "postgres"},
+            **LOGIN,
         },
         supports_check_mode=True,
     )

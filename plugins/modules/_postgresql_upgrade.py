@@ -61,12 +61,6 @@ options:
     description: Whether this host acts as the primary. Used by O(step=plan), O(step=prepare), O(step=start) and O(step=back).
     type: bool
     default: false
-  replica:
-    description: Type of replica that O(step=open) waits for before allowing writes. Use V(synchronous) if synchronous replication is
-      enabled.
-    type: str
-    choices: [none, streaming, synchronous]
-    default: none
   statistics_seconds:
     description: Maximum number of seconds to spend collecting initial statistics in O(step=sort). Set to V(0) to skip collection.
     type: float
@@ -218,7 +212,6 @@ def main() -> None:
             catalogs={"type": "str", "no_log": True},
             patience={"type": "float", "default": 10},
             lead={"type": "bool", "default": False},
-            replica={"type": "str", "default": "none", "choices": ["none", "streaming", "synchronous"]},
             statistics_seconds={"type": "float", "default": 5},
         ),
         supports_check_mode=True,

@@ -75,12 +75,6 @@ options:
       to skip the comparison.
     type: float
     default: 60
-  replica:
-    description: Type of replica that O(step=switch) waits for before allowing writes. Use V(synchronous) if synchronous replication is
-      enabled.
-    type: str
-    choices: [none, streaming, synchronous]
-    default: none
   patience:
     description: Maximum number of seconds that O(step=switch) waits for the old primary to stop. Ignored if O(lead) is set.
     type: float
@@ -89,30 +83,9 @@ options:
     description:
       - PgBouncer instances to pause. First run M(holdfast.persistence.pgbouncer_pool) with V(state=armed) on each instance, so that it
         resumes automatically if the cutover is interrupted.
-    type: dict
-    suboptions:
-      hosts:
-        description: PgBouncer addresses, keyed by host name.
-        type: dict
-        required: true
-      port:
-        description: PgBouncer port.
-        type: int
-        default: 6432
-      user:
-        description: Admin console user. Must be listed in PgBouncer's C(admin_users).
-        type: str
-        default: pgbouncer_console
-      password:
-        description: Password for the admin console user.
-        type: str
-        required: true
-      pause_timeout:
-        description: Maximum number of seconds to wait for open transactions before aborting the cutover.
-        type: float
-        default: 5
 extends_documentation_fragment:
   - holdfast.persistence.postgresql_upgrade
+  - holdfast.persistence.patroni.pools
 """
 
 EXAMPLES = r"""
@@ -221,7 +194,6 @@ def main() -> None:
             beside={"type": "int", "default": 15432},
             source={"type": "dict", "options": source},
             compare_seconds={"type": "float", "default": 60},
-            replica={"type": "str", "default": "none", "choices": ["none", "streaming", "synchronous"]},
             patience={"type": "float", "default": 30},
             pools=OPTION,
         ),

@@ -38,45 +38,10 @@ options:
     type: path
     default: /var/lib/valkey
   nodes:
-    description: All cluster nodes, in the same format as for M(holdfast.persistence.valkey_cluster). Only the address and port are used.
-    type: list
-    elements: dict
-    required: true
-    suboptions:
-      address:
-        description: IP address or host name of the node.
-        type: str
-        required: true
-      port:
-        description: Client port. If O(tls) is enabled, specify the TLS port.
-        type: int
-        required: true
-      host:
-        description: Ignored by this module.
-        type: str
-      zone:
-        description: Ignored by this module.
-        type: str
-        default: ""
-      weight:
-        description: Ignored by this module.
-        type: float
-        default: 1.0
-      role:
-        description: Ignored by this module.
-        type: str
-        choices: [primary, replica]
-      slots:
-        description: Ignored by this module.
-        type: str
-        default: ""
-      state:
-        description: Ignored by this module.
-        type: str
-        choices: [present, absent]
-        default: present
+    description: All cluster nodes. Only the address and port are used.
 extends_documentation_fragment:
   - holdfast.persistence.valkey
+  - holdfast.persistence.valkey.nodes
 """
 
 EXAMPLES = r"""

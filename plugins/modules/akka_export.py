@@ -22,20 +22,7 @@ description:
 extends_documentation_fragment:
   - holdfast.persistence.events
   - holdfast.persistence.events_export
-options:
-  mapping:
-    description: Table mapping used by the application.
-    type: str
-    choices: [default, postgresql]
-    default: default
-  schema:
-    description: Journal schema. Defaults to V(public), or to V(akka_journal) with the V(postgresql) mapping.
-    type: str
-    default: ''
-  snapshot_schema:
-    description: Schema that contains the snapshot table. Defaults to O(schema), or to V(akka_snapshots) with the V(postgresql) mapping.
-    type: str
-    default: ''
+  - holdfast.persistence.events.akka
 """
 
 EXAMPLES = r"""

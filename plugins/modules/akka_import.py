@@ -21,20 +21,8 @@ description:
   - Stop the affected actors before importing.
 extends_documentation_fragment:
   - holdfast.persistence.events
+  - holdfast.persistence.events.akka
 options:
-  mapping:
-    description: Table mapping used by the application. Must match the archive.
-    type: str
-    choices: [default, postgresql]
-    default: default
-  schema:
-    description: Journal schema. Defaults to V(public), or to V(akka_journal) with the V(postgresql) mapping.
-    type: str
-    default: ''
-  snapshot_schema:
-    description: Schema that contains the snapshot table. Defaults to O(schema), or to V(akka_snapshots) with the V(postgresql) mapping.
-    type: str
-    default: ''
   ordering:
     description:
       - V(dense) renumbers events in archive order without gaps. This can invalidate stored reader offsets.

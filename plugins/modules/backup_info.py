@@ -30,13 +30,8 @@ options:
     description: Whether to also return Prometheus metrics.
     type: bool
     default: false
-attributes:
-  check_mode:
-    description: This module does not modify state.
-    support: full
-  diff_mode:
-    description: Does not return a diff.
-    support: none
+extends_documentation_fragment:
+  - holdfast.persistence.read_only
 """
 
 EXAMPLES = r"""

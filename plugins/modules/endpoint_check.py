@@ -74,13 +74,8 @@ options:
     description: PEM file containing the client certificate and private key.
     type: path
     required: true
-attributes:
-  check_mode:
-    description: Makes no changes, so it runs normally in check mode.
-    support: full
-  diff_mode:
-    description: Does not produce a diff.
-    support: none
+extends_documentation_fragment:
+  - holdfast.persistence.read_only
 """
 
 EXAMPLES = r"""

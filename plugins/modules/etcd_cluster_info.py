@@ -39,13 +39,7 @@ options:
     default: 0
 extends_documentation_fragment:
   - holdfast.persistence.etcd
-attributes:
-  check_mode:
-    description: This module makes no changes.
-    support: full
-  diff_mode:
-    description: This module does not return a diff.
-    support: none
+  - holdfast.persistence.read_only
 """
 
 EXAMPLES = r"""

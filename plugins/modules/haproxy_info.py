@@ -28,13 +28,8 @@ options:
     description: Response timeout in seconds.
     type: float
     default: 5
-attributes:
-  check_mode:
-    description: This module does not modify state.
-    support: full
-  diff_mode:
-    description: Does not return a diff.
-    support: none
+extends_documentation_fragment:
+  - holdfast.persistence.read_only
 """
 
 EXAMPLES = r"""

@@ -70,13 +70,7 @@ options:
     type: str
 extends_documentation_fragment:
   - holdfast.persistence.patroni
-attributes:
-  check_mode:
-    description: This module does not modify state.
-    support: full
-  diff_mode:
-    description: Does not return a diff.
-    support: none
+  - holdfast.persistence.read_only
 """
 
 EXAMPLES = r"""

@@ -58,30 +58,6 @@ options:
     description: PostgreSQL port on this host. Used with O(prepare).
     type: int
     default: 5432
-  pools:
-    description: PgBouncer instances to pause during the switchover.
-    type: dict
-    suboptions:
-      hosts:
-        description: Mapping of load balancer names to addresses.
-        type: dict
-        required: true
-      port:
-        description: PgBouncer's port.
-        type: int
-        default: 6432
-      user:
-        description: Console user. Must be listed in PgBouncer's C(admin_users).
-        type: str
-        default: pgbouncer_console
-      password:
-        description: Password for the console user.
-        type: str
-        required: true
-      pause_timeout:
-        description: Maximum number of seconds to wait for open transactions before canceling the pause and the switchover.
-        type: float
-        default: 5
   wait:
     description: Maximum number of seconds to wait for the switchover to complete.
     type: float
@@ -92,6 +68,7 @@ options:
     default: 30
 extends_documentation_fragment:
   - holdfast.persistence.patroni
+  - holdfast.persistence.patroni.pools
 attributes:
   check_mode:
     description: Validates the cluster and reports which member would be promoted.

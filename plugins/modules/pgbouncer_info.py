@@ -34,13 +34,8 @@ options:
     description: Timeout for each console command, in seconds.
     type: float
     default: 5
-attributes:
-  check_mode:
-    description: This module does not modify state.
-    support: full
-  diff_mode:
-    description: Does not return a diff.
-    support: none
+extends_documentation_fragment:
+  - holdfast.persistence.read_only
 """
 
 EXAMPLES = r"""

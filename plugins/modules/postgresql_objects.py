@@ -93,20 +93,8 @@ options:
     type: list
     elements: str
     default: []
-  login_unix_socket:
-    description: Directory containing the PostgreSQL Unix socket.
-    type: path
-    default: /var/run/postgresql
-  login_port:
-    description: PostgreSQL port.
-    type: int
-    default: 5432
-  login_user:
-    description: Superuser to log in as.
-    type: str
-    default: postgres
-requirements:
-  - psycopg (3) or psycopg2 on the host that runs the module
+extends_documentation_fragment:
+  - holdfast.persistence.postgresql
 attributes:
   check_mode:
     description: >-

@@ -40,18 +40,6 @@ options:
     type: bool
     default: false
     version_added: 0.4.0
-  login_unix_socket:
-    description: Directory containing the PostgreSQL Unix socket.
-    type: path
-    default: /var/run/postgresql
-  login_port:
-    description: PostgreSQL port, which determines the socket file name.
-    type: int
-    default: 5432
-  login_user:
-    description: Superuser to log in as.
-    type: str
-    default: postgres
   pools:
     description: PgBouncer instances in front of the cluster. If any is unreachable, the module fails before making changes.
     type: dict
@@ -85,8 +73,8 @@ options:
         description: Path to a PEM file containing the client certificate and private key.
         type: path
         required: true
-requirements:
-  - psycopg (3) or psycopg2 on the host that runs the module
+extends_documentation_fragment:
+  - holdfast.persistence.postgresql
 attributes:
   check_mode:
     description: Reports the roles whose passwords would change.

@@ -151,13 +151,8 @@ options:
     type: str
     choices: [none, warning, critical]
     default: critical
-attributes:
-  check_mode:
-    description: This module makes no changes and returns the same result in check mode.
-    support: full
-  diff_mode:
-    description: This module does not return a diff.
-    support: none
+extends_documentation_fragment:
+  - holdfast.persistence.read_only
 """
 
 EXAMPLES = r"""

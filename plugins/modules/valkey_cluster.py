@@ -23,46 +23,6 @@ description:
     planned failovers. Where possible, it also protects against the loss of a zone.
   - Migrates the minimum number of slots needed to satisfy the declared weights.
 options:
-  nodes:
-    description: All nodes in the cluster.
-    type: list
-    elements: dict
-    required: true
-    suboptions:
-      address:
-        description: IP address or host name that this module and the other nodes use to connect to the node.
-        type: str
-        required: true
-      port:
-        description: Client port. If O(tls) is enabled, specify the TLS port.
-        type: int
-        required: true
-      host:
-        description:
-          - Host that the node runs on. Messages identify the node by this name and its port.
-          - Defaults to O(nodes[].address).
-        type: str
-      zone:
-        description: Failure domain of the host, such as a rack or an availability zone.
-        type: str
-        default: ""
-      weight:
-        description: Relative share of slots that the node owns as a primary. A node with a weight of V(0) is not assigned any slots.
-        type: float
-        default: 1.0
-      role:
-        description: Preferred role of the node. If omitted, the role is assigned automatically.
-        type: str
-        choices: [primary, replica]
-      slots:
-        description: Slots to pin to this primary, for example V(0-99 1000). Pinned slots count toward the primary's share of the slots.
-        type: str
-        default: ""
-      state:
-        description: V(absent) migrates the node's slots to other nodes, removes it from the cluster and resets it.
-        type: str
-        choices: [present, absent]
-        default: present
   replicas:
     description:
       - Minimum number of replicas per primary. The number of primaries is derived from this value and the number of nodes.
@@ -82,6 +42,7 @@ options:
 extends_documentation_fragment:
   - holdfast.persistence.valkey
   - holdfast.persistence.valkey.moves
+  - holdfast.persistence.valkey.nodes
 attributes:
   check_mode:
     description: Returns the plan without making changes.

@@ -19,13 +19,7 @@ description:
 extends_documentation_fragment:
   - holdfast.persistence.valkey
   - holdfast.persistence.valkey.server
-attributes:
-  check_mode:
-    description: The module is read-only and behaves the same in check mode.
-    support: full
-  diff_mode:
-    description: Not supported, because the module is read-only.
-    support: none
+  - holdfast.persistence.read_only
 seealso:
   - module: holdfast.persistence.valkey_cluster
 """

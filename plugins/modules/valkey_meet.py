@@ -22,49 +22,16 @@ description:
     keeps advertising its old address to clients.
 options:
   nodes:
-    description: The servers in the cluster. Servers that cannot be resolved or reached are skipped and returned in RV(unreachable_nodes).
-    type: list
-    elements: dict
-    required: true
-    suboptions:
-      address:
-        description: Current IP address or host name of the node.
-        type: str
-        required: true
-      port:
-        description: Client port. If O(tls) is enabled, specify the TLS port.
-        type: int
-        required: true
-      host:
-        description: Ignored by this module.
-        type: str
-      zone:
-        description: Ignored by this module.
-        type: str
-        default: ""
-      weight:
-        description: Ignored by this module.
-        type: float
-        default: 1.0
-      role:
-        description: Ignored by this module.
-        type: str
-        choices: [primary, replica]
-      slots:
-        description: Ignored by this module.
-        type: str
-        default: ""
-      state:
-        description: Ignored by this module.
-        type: str
-        choices: [present, absent]
-        default: present
+    description:
+      - The servers in the cluster, with their current addresses. Only O(nodes[].address) and O(nodes[].port) are used.
+      - Servers that cannot be resolved or reached are skipped and returned in RV(unreachable_nodes).
   wait_timeout:
     description: Maximum number of seconds to wait for the cluster to converge.
     type: float
     default: 60
 extends_documentation_fragment:
   - holdfast.persistence.valkey
+  - holdfast.persistence.valkey.nodes
 attributes:
   check_mode:
     description: Reports which servers would be reconnected.

@@ -25,43 +25,9 @@ description:
   - This module is read-only.
 options:
   nodes:
-    description: All cluster nodes, in the same format as for M(holdfast.persistence.valkey_cluster).
-    type: list
-    elements: dict
-    required: true
-    suboptions:
-      address:
-        description: IP address or host name of the node.
-        type: str
-        required: true
-      port:
-        description: Client port. If O(tls) is enabled, specify the TLS port.
-        type: int
-        required: true
-      host:
-        description: Host that the node runs on. Defaults to O(nodes[].address).
-        type: str
-      zone:
-        description: Failure domain of the host.
-        type: str
-        default: ""
-      weight:
-        description: Ignored by this module.
-        type: float
-        default: 1.0
-      role:
-        description: Ignored by this module.
-        type: str
-        choices: [primary, replica]
-      slots:
-        description: Ignored by this module.
-        type: str
-        default: ""
-      state:
-        description: Nodes with the state V(absent) are not checked.
-        type: str
-        choices: [present, absent]
-        default: present
+    description:
+      - All cluster nodes. Those with the state V(absent) are not checked.
+      - O(nodes[].weight), O(nodes[].role) and O(nodes[].slots) are ignored.
   balancers:
     description: In replication mode, the load balancers that must route to the primary, in C(address:port) format.
     type: list
@@ -92,13 +58,8 @@ options:
 extends_documentation_fragment:
   - holdfast.persistence.valkey
   - holdfast.persistence.valkey.sentinel
-attributes:
-  check_mode:
-    description: The module is read-only and behaves the same in check mode.
-    support: full
-  diff_mode:
-    description: Not supported, because the module is read-only.
-    support: none
+  - holdfast.persistence.read_only
+  - holdfast.persistence.valkey.nodes
 seealso:
   - module: holdfast.persistence.valkey_cluster
 """

@@ -26,7 +26,7 @@ options:
     description: The complete slot map. Every slot from 0 to 16383 must be assigned exactly once.
     type: list
     elements: dict
-    suboptions:
+    suboptions: &slots
       node:
         description: The primary to assign the slots to.
         type: str
@@ -53,15 +53,7 @@ options:
       - Unless O(weights) is set, no other slots are migrated.
     type: list
     elements: dict
-    suboptions:
-      node:
-        description: The primary to pin the slots to.
-        type: str
-        required: true
-      slots:
-        description: Slots to pin, for example V(0-99 1000).
-        type: str
-        required: true
+    suboptions: *slots
   names:
     description: Display names for nodes, keyed by C(address:port). The names appear in the output and can be used in other options.
     type: dict

@@ -452,16 +452,16 @@ argument_specs:
               - Number of nodes that run an async daemon. Creates a dedicated session pool, C(NAME_daemon), with 5 connections per node on each load balancer.
               - By default, the daemons share the C(DATABASE_session) pool. That pool is large enough for two nodes.
             type: int
-          auto_create:
+          auto_create: &auto_create
             description:
               - Whether the application creates and owns its tables. If V(false), the migration user C(NAME_owner) owns them, and the application can
                 modify only the data.
             type: bool
             default: true
-          sql:
+          sql: &sql
             description: SQL file on the controller that creates the tables. It is run as the owner if the schema contains no tables.
             type: path
-          cdc:
+          cdc: &cdc
             description: >-
               Whether to set up change data capture (CDC). This creates a publication named C(NAME_events), along with a replication user, a client certificate
               and a logical replication slot, each named C(NAME_cdc).
@@ -503,21 +503,9 @@ argument_specs:
           dns:
             description: DNS name that resolves to the node addresses. By default, the hosts in the C(application) group are used.
             type: str
-          auto_create:
-            description:
-              - Whether the application creates and owns its tables. If V(false), the migration user C(NAME_owner) owns them, and the application can
-                modify only the data.
-            type: bool
-            default: true
-          sql:
-            description: SQL file on the controller that creates the tables. It is run as the owner if the schema contains no tables.
-            type: path
-          cdc:
-            description: >-
-              Whether to set up change data capture (CDC). This creates a publication named C(NAME_events), along with a replication user, a client certificate
-              and a logical replication slot, each named C(NAME_cdc).
-            type: bool
-            default: false
+          auto_create: *auto_create
+          sql: *sql
+          cdc: *cdc
       patroni_query_statistics:
         description: Whether to load C(pg_stat_statements). On a running cluster, a change takes effect at the next restart.
         type: bool

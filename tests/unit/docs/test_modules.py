@@ -26,8 +26,8 @@ TYPES: dict[str, type | tuple[type, ...]] = {
 
 
 def documentation(path: Path, name: str) -> Any:
-    """Return DOCUMENTATION, EXAMPLES or RETURN of a module."""
-    for node in ast.parse(path.read_text(encoding="utf-8")).body:
+    """Return DOCUMENTATION, EXAMPLES or RETURN of a module, or a section of a fragment."""
+    for node in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
         if isinstance(node, ast.Assign) and ast.unparse(node.targets[0]) == name:
             return yaml.safe_load(ast.literal_eval(node.value))
     raise AssertionError(f"{path.name} has no {name}")
@@ -38,15 +38,10 @@ def options(module: str) -> dict[str, Any]:
     described = documentation(ROOT / f"plugins/modules/{module}.py", "DOCUMENTATION")
     found = dict(described.get("options") or {})
     for fragment in described.get("extends_documentation_fragment") or []:
-        name = fragment.removeprefix(PREFIX).partition(".")[0]
-        tree = ast.parse((ROOT / f"plugins/doc_fragments/{name}.py").read_text(encoding="utf-8"))
-        texts = [
-            ast.literal_eval(node.value)
-            for node in ast.walk(tree)
-            if isinstance(node, ast.Assign) and isinstance(node.value, ast.Constant)
-        ]
-        for text in texts:
-            found.update(yaml.safe_load(text).get("options") or {})
+        name, _dot, section = fragment.removeprefix(PREFIX).partition(".")
+        shared = documentation(ROOT / f"plugins/doc_fragments/{name}.py", section.upper() or "DOCUMENTATION")
+        for key, option in shared.get("options", {}).items():
+            found[key] = {**option, **found.get(key, {})}
     return found
 
 

@@ -36,6 +36,7 @@ def argument_spec(**options: Any) -> dict[str, Any]:
         "config_file": {"type": "path", "default": "/etc/patroni/config.yml"},
         "unit": {"type": "str", "default": "patroni.service"},
         "accept": {"type": "list", "elements": "str", "default": []},
+        "replica": {"type": "str", "default": "none", "choices": ["none", "streaming", "synchronous"]},
         "jobs": {"type": "int", "default": 0},
         **options,
     }
