@@ -116,7 +116,7 @@ from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
 
-from ..module_utils.postgresql.reader import find_driver
+from ..module_utils.postgresql.reader import find_driver, one_line
 from ..module_utils.refusal import Refusal
 from ..module_utils.valkey.connection import Client, Endpoint, Options, ValkeyError
 
@@ -145,14 +145,12 @@ def ask_postgresql(driver: Any, place: Mapping[str, Any], files: Mapping[str, st
             sslkey=files["client_cert"],
         )
     except driver.Error as error:
-        return (
-            f"{place['user']} cannot log in to {place['database']} at {place['host']}:{place['port']}: {_line(error)}"
-        )
+        return f"{place['user']} cannot log in to {place['database']} at {place['host']}:{place['port']}: {one_line(error)}"
     try:
         with connection.cursor() as cursor:
             cursor.execute("SELECT 1")
     except driver.Error as error:
-        return f"{place['user']} cannot query {place['database']} at {place['host']}:{place['port']}: {_line(error)}"
+        return f"{place['user']} cannot query {place['database']} at {place['host']}:{place['port']}: {one_line(error)}"
     finally:
         connection.close()
     return ""
@@ -164,7 +162,7 @@ def ask_valkey(place: Mapping[str, Any], files: Mapping[str, Any]) -> str:
     try:
         Client(Endpoint(place["host"], place["port"]), options).close()
     except ValkeyError as error:
-        return f"{place['user']} cannot log in to Valkey: {_line(error)}"
+        return f"{place['user']} cannot log in to Valkey: {one_line(error)}"
     return ""
 
 
@@ -189,10 +187,6 @@ def evaluate(places: Sequence[Mapping[str, Any]], problems: Sequence[str], silen
 
 def _login(place: Mapping[str, Any]) -> tuple[str, str]:
     return place["user"], place.get("database", "")
-
-
-def _line(error: Exception) -> str:
-    return " ".join(str(error).split()) or type(error).__name__
 
 
 def main() -> None:

@@ -79,14 +79,6 @@ def parse(text: str) -> Proof:
     return proof
 
 
-def newest(found: Iterable[Proof]) -> dict[tuple[str, str], Proof]:
-    """Return the newest record of each backup, keyed by engine and label."""
-    result: dict[tuple[str, str], Proof] = {}
-    for proof in sorted(found, key=lambda item: seconds(item.proved)):
-        result[proof.engine, proof.label] = proof
-    return result
-
-
 def rehearsal_name(version: int) -> str:
     """Return the drill name under which an upgrade rehearsal for a PostgreSQL major version is recorded."""
     return f"upgrade to {version}"

@@ -144,9 +144,3 @@ def _hold_needed(ordered: list[Item], reasons: dict[str, str]) -> None:
             if label in by_label and label not in reasons:
                 reasons[label] = f"required by {item.label}"
                 waiting.append(by_label[label])
-
-
-def expiry(item: Item, rule: Rule) -> float | None:
-    """Return the earliest Unix time at which a backup can expire, or None unless the rule is purely time-based."""
-    periods = (rule.count, rule.daily, rule.weekly, rule.monthly, rule.yearly)
-    return item.end + rule.days * _DAY if rule.days and not any(periods) else None

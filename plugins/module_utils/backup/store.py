@@ -133,9 +133,9 @@ def read(backup_dir: str, engine: str, deep: bool = False) -> list[Found]:
     return [inspect(backup_dir, engine, label, deep) for label in labels(backup_dir, engine)]
 
 
-def sweep(backup_dir: str, engine: str, skip: str = "") -> list[str]:
+def sweep(backup_dir: str, engine: str) -> list[str]:
     """Remove an engine's partial backups and return their names. The caller must hold the engine's lock."""
-    found = [name for name in manifests.leftovers(names(backup_dir, engine)) if name != skip]
+    found = manifests.leftovers(names(backup_dir, engine))
     for name in found:
         shutil.rmtree(os.path.join(backup_dir, engine, name))
     return found

@@ -128,12 +128,6 @@ class Shape:
         return tuple("stream_id" if name == "id" else name for name in self.stream_key)
 
     @property
-    def number_key(self) -> tuple[str, ...]:
-        """Columns that make a sequence number unique."""
-        extra = {"tenants": ("tenant_id",), "archived": ("is_archived",)}.get(self.partitions, ())
-        return ("seq_id", *extra)
-
-    @property
     def tags(self) -> tuple[Table, ...]:
         """The tag tables, which are keyed by sequence number."""
         return tuple(table for table in self.side if table.name.startswith(TAG_PREFIX))

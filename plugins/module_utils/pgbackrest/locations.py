@@ -186,8 +186,7 @@ class Directories:
 def kept(data: str, locations: Locations) -> list[str]:
     """Return the directories that restores have kept, each data directory after those that it links to."""
     found = [path for other in locations if other != data for path in glob.glob(f"{glob.escape(other)}.before-*")]
-    # Earlier releases also kept the restored data after a rollback.
-    for path in sorted(glob.glob(f"{glob.escape(data)}.before-*") + glob.glob(f"{glob.escape(data)}.restored-*")):
+    for path in sorted(glob.glob(f"{glob.escape(data)}.before-*")):
         suffix = path.removeprefix(data)
         found += [*(other for other in linked(path) if other.endswith(suffix) and os.path.isdir(other)), path]
     return list(dict.fromkeys(found))

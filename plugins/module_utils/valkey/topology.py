@@ -1,21 +1,21 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
 """Parse Valkey's cluster and server status replies. No I/O.
 
-Supports CLUSTER NODES, CLUSTER SHARDS, CLUSTER INFO and INFO in Valkey 8.0 to 9.1
-(https://valkey.io/commands/cluster-nodes/, https://valkey.io/commands/cluster-shards/, https://valkey.io/commands/info/).
+Supports CLUSTER NODES, CLUSTER INFO and INFO in Valkey 8.0 to 9.1
+(https://valkey.io/commands/cluster-nodes/, https://valkey.io/commands/info/).
 """
 
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Mapping
+from dataclasses import dataclass
 from functools import cached_property, lru_cache
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from ..refusal import Refusal
 from . import ranges
-from .ranges import Ranges, SlotRange
+from .ranges import Ranges
 
 MIGRATING = "migrating"
 IMPORTING = "importing"
@@ -41,8 +41,7 @@ class Node:
     """One line of CLUSTER NODES.
 
     address is empty until a server has discovered its own address. port is the TLS port on a TLS connection.
-    epoch is the configuration epoch. ping_sent and pong_received are server timestamps in milliseconds.
-    marks is only populated for `myself`.
+    epoch is the configuration epoch. marks is only populated for `myself`.
     """
 
     id: str
@@ -52,13 +51,10 @@ class Node:
     hostname: str = ""
     flags: frozenset[str] = frozenset()
     primary_id: str | None = None
-    ping_sent: int = 0
-    pong_received: int = 0
     epoch: int = 0
     link_up: bool = True
     slots: Ranges = ()
     marks: tuple[Mark, ...] = ()
-    fields: Mapping[str, str] = field(default_factory=dict, compare=False)
 
     @property
     def myself(self) -> bool:
@@ -209,7 +205,7 @@ def parse_nodes(text: str) -> View:
 def _parse_node(line: str) -> Node:
     words = line.split()
     try:
-        identity, where, flags, primary, ping, pong, epoch, link = words[:8]
+        identity, where, flags, primary, _ping, _pong, epoch, link = words[:8]
         address, port, bus_port, hostname, fields = _parse_where(where)
         owned = [word for word in words[8:] if not word.startswith("[")]
         marks = tuple(_parse_mark(word) for word in words[8:] if word.startswith("["))
@@ -222,13 +218,10 @@ def _parse_node(line: str) -> Node:
             hostname=hostname,
             flags=_parse_flags(flags),
             primary_id=None if primary == "-" else primary,
-            ping_sent=int(ping),
-            pong_received=int(pong),
             epoch=int(epoch),
             link_up=link == "connected",
             slots=_parse_slots(" ".join(owned)),
             marks=marks,
-            fields=fields,
         )
     except ValueError as error:
         raise _unknown("CLUSTER NODES", line) from error
@@ -264,82 +257,10 @@ def _parse_mark(word: str) -> Mark:
     raise ValueError(word)
 
 
-@dataclass(frozen=True)
-class ShardNode:
-    """A node within a shard. offset is its replication offset in bytes; health is online, failed, loading or fail."""
-
-    id: str
-    address: str
-    port: int
-    tls_port: int
-    hostname: str
-    role: str
-    offset: int
-    health: str
-    zone: str
-
-
-@dataclass(frozen=True)
-class Shard:
-    """An entry of CLUSTER SHARDS. id is empty if the server version does not report it."""
-
-    id: str
-    slots: Ranges
-    nodes: tuple[ShardNode, ...]
-
-
-def parse_shards(reply: Sequence[Any]) -> tuple[Shard, ...]:
-    """Parse a CLUSTER SHARDS reply, whose maps are dicts (RESP3) or flat lists (RESP2).
-
-    Raises Refusal if the reply is malformed.
-    """
-    try:
-        return tuple(_parse_shard(_as_map(item)) for item in reply)
-    except (KeyError, TypeError, ValueError) as error:
-        raise _unknown("CLUSTER SHARDS", str(reply)) from error
-
-
-def _parse_shard(item: Mapping[str, Any]) -> Shard:
-    bounds = [int(bound) for bound in item["slots"]]
-    slots = tuple(SlotRange(first, last) for first, last in zip(bounds[::2], bounds[1::2], strict=True))
-    return Shard(item.get("id", ""), slots, tuple(_parse_shard_node(_as_map(node)) for node in item["nodes"]))
-
-
-def _parse_shard_node(item: Mapping[str, Any]) -> ShardNode:
-    return ShardNode(
-        id=item["id"],
-        address=item.get("ip") or item.get("endpoint") or "",
-        port=int(item.get("port", 0)),
-        tls_port=int(item.get("tls-port", 0)),
-        hostname=item.get("hostname", ""),
-        role="primary" if item["role"] == "master" else item["role"],
-        offset=int(item["replication-offset"]),
-        health=item["health"],
-        zone=item.get("availability-zone", ""),
-    )
-
-
-def _as_map(item: Any) -> Mapping[str, Any]:
-    if isinstance(item, Mapping):
-        return item
-    return dict(zip(item[::2], item[1::2], strict=True))
-
-
 def parse_info(text: str) -> dict[str, str]:
     """Parse an INFO or CLUSTER INFO reply into a dict."""
     lines = (line.strip() for line in text.splitlines())
     return dict(line.split(":", 1) for line in lines if ":" in line and not line.startswith("#"))
-
-
-@dataclass(frozen=True)
-class AttachedReplica:
-    """A replica listed in its primary's INFO. offset is in bytes, and lag is in seconds since the last acknowledgment."""
-
-    address: str
-    port: int
-    state: str
-    offset: int
-    lag: int
 
 
 @dataclass(frozen=True)
@@ -366,7 +287,6 @@ class Server:
     max_memory: int = 0
     data_memory: int = 0
     key_memory: int = 0
-    attached: tuple[AttachedReplica, ...] = ()
     filled: tuple[int, ...] = ()
     upstream: str = ""
     replication_id: str = ""
@@ -403,7 +323,6 @@ def parse_server(text: str) -> Server:
             max_memory=int(info.get("maxmemory", 0)),
             data_memory=int(info.get("used_memory", 0)) - int(info.get("mem_not_counted_for_evict", 0)),
             key_memory=_key_memory(info),
-            attached=tuple(_attached(info)),
             filled=tuple(sorted(spaces)),
             upstream=endpoint_text(info["master_host"], int(info["master_port"])) if "master_host" in info else "",
             replication_id=info.get("master_replid", ""),
@@ -446,12 +365,3 @@ def version_of(info: Mapping[str, str]) -> tuple[int, ...]:
     """Return the version from the parsed server section of INFO. Raises KeyError, ValueError."""
     version = info.get("valkey_version") or info["redis_version"]
     return tuple(int(part) for part in version.split("-")[0].split("."))
-
-
-def _attached(info: Mapping[str, str]) -> Iterable[AttachedReplica]:
-    for index in range(int(info.get("connected_slaves", 0))):
-        line = info.get(f"slave{index}")
-        if line is None:
-            continue
-        item = dict(part.split("=", 1) for part in line.split(","))
-        yield AttachedReplica(item["ip"], int(item["port"]), item["state"], int(item["offset"]), int(item["lag"]))

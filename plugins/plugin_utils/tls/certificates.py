@@ -102,11 +102,6 @@ def parse_leaf(pem: bytes) -> Leaf:
     return Leaf(key, first, tuple(chain))
 
 
-def ends_of(pem: bytes) -> list[datetime.datetime]:
-    """Return the expiration time of each certificate in a PEM file. Raises ValueError."""
-    return [certificate.not_valid_after_utc for certificate in x509.load_pem_x509_certificates(pem)]
-
-
 def read_organizations(pem: bytes) -> set[str]:
     """Return the organizations in the subject of a PEM file's first certificate. Raises ValueError."""
     subject = x509.load_pem_x509_certificates(pem)[0].subject

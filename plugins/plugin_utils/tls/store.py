@@ -25,7 +25,6 @@ from .certificates import (
     DesiredState,
     Leaf,
     certificate_pem,
-    ends_of,
     holds,
     issue,
     key_der,
@@ -313,19 +312,6 @@ def foreign(folder: str, host: str, desired_items: Mapping[str, DesiredState], n
     if problems:
         raise Refusals(problems)
     return outcome
-
-
-def files_for(folder: str, host: str) -> list[str]:
-    """Return the files relevant to a host: its own certificates, the client certificates and the CAs."""
-    places = (folder, os.path.join(folder, "clients"), os.path.join(folder, "hosts", host))
-    return [entry.path for place in places if os.path.isdir(place) for entry in os.scandir(place) if entry.is_file()]
-
-
-def next_renewal(folder: str, host: str, renew_days: int) -> float:
-    """Return the earliest renewal time in files_for() as a Unix timestamp, or 0 if there are no certificates. Raises ValueError."""
-    pems = [path for path in files_for(folder, host) if path.endswith((".crt", ".pem"))]
-    ends = [end for path in pems for end in ends_of(read_if_there(path) or b"")]
-    return (min(ends) - datetime.timedelta(days=renew_days)).timestamp() if ends else 0
 
 
 def read_foreign(

@@ -155,11 +155,6 @@ def test_invalid_verification_record_is_rejected(wrong):
         proofs.dump(wrong)
 
 
-def test_the_newest_proof_counts():
-    later = replace(PROOF, proved="2026-11-28T00:00:00+01:00", verdict="failed")
-    assert proofs.newest([later, PROOF]) == {("logical", SET.label): later}
-
-
 def stored(root, label="20261126T041243Z-full"):
     partial = store.begin(str(root), "logical", label)
     with open(f"{partial}/a.dat", "wb") as file:

@@ -56,7 +56,6 @@ def test_archived_partitions_are_part_of_every_key():
     shape = parse_shape(store(partition_key="LIST (is_archived)"), "events")
     assert shape.partitions == "archived"
     assert shape.stream_key == ("id", "is_archived")
-    assert shape.number_key == ("seq_id", "is_archived")
 
 
 def tenants(**suffixes):

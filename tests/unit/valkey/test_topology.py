@@ -36,7 +36,6 @@ def test_nodes() -> None:
     assert not c.failed
     assert not c.link_up
     assert c.endpoint == "[::1]:7003" or c.address == "[::1]"
-    assert c.fields == {"shard-id": "x", "human-nodename": "blue"}
     assert c.primary_id == A
     assert d.failed
     assert not d.has_address
@@ -99,32 +98,6 @@ def test_a_line_that_is_none(line: str) -> None:
         topology.parse_nodes(line)
 
 
-@pytest.mark.parametrize("flat", [True, False])
-def test_shards(flat: bool) -> None:
-    node = {
-        "id": A, "tls-port": 7001, "ip": "10.0.0.1", "endpoint": "10.0.0.1", "hostname": "n1", "role": "master",
-        "replication-offset": 14, "health": "online", "availability-zone": "za",
-    }  # fmt: skip
-    old = {"id": B, "port": 7002, "ip": "10.0.0.2", "role": "replica", "replication-offset": 13, "health": "loading"}
-    items = [{"slots": [0, 100, 200, 200], "nodes": [node, old], "id": C}, {"slots": [], "nodes": []}]
-
-    def wire(value: object) -> object:
-        if isinstance(value, dict) and flat:
-            return [part for pair in value.items() for part in (pair[0], wire(pair[1]))]
-        if isinstance(value, dict):
-            return {name: wire(part) for name, part in value.items()}
-        return [wire(part) for part in value] if isinstance(value, list) else value
-
-    first, second = topology.parse_shards([wire(item) for item in items])
-    assert first.id == C
-    assert first.slots == (SlotRange(0, 100), SlotRange(200, 200))
-    assert (first.nodes[0].role, first.nodes[0].tls_port, first.nodes[0].zone) == ("primary", 7001, "za")
-    assert (first.nodes[1].role, first.nodes[1].port, first.nodes[1].health) == ("replica", 7002, "loading")
-    assert second == topology.Shard("", (), ())
-    with pytest.raises(Refusal):
-        topology.parse_shards([["slots", [0]]])
-
-
 PRIMARY = """\
 # Server\r
 redis_version:7.2.4\r
@@ -160,7 +133,6 @@ def test_server() -> None:
     assert (server.version, server.version_text, server.role) == ((9, 1, 2), "9.1.2", "primary")
     assert (server.offset, server.keys, server.used_memory, server.max_memory) == (43, 3, 2000, 4000)
     assert server.link_up
-    assert server.attached == (topology.AttachedReplica("127.0.0.1", 7002, "online", 42, 1),)
     replica = topology.parse_server(REPLICA)
     assert (replica.role, replica.offset, replica.link_up, replica.syncing) == ("replica", 17, False, True)
     assert replica.link_silence == 0
