@@ -62,7 +62,6 @@ EXAMPLES = r"""
 
 import base64
 import contextlib
-import time
 from pathlib import Path
 
 from ansible.module_utils.basic import AnsibleModule
@@ -73,6 +72,7 @@ from ..module_utils.patroni.cluster import parse_cluster
 from ..module_utils.patroni.config import logical_slots
 from ..module_utils.patroni.connection import argument_spec, client_of
 from ..module_utils.patroni.rest import PatroniError
+from ..module_utils.polling import poll
 from ..module_utils.postgresql import reader, requirements, session, slots
 from ..module_utils.refusal import Refusal
 from ..module_utils.running import finished
@@ -204,17 +204,16 @@ class Member:
 
     def _wait_until_streaming(self, primary, replica):
         """Wait until a replica is streaming again, so that the next restart does not block commits."""
-        deadline = time.monotonic() + self._params["wait"]
         quorum = replica.role == "quorum_standby"
         sql = STREAMING + (" AND sync_state = 'quorum'" if quorum else "")
-        while not replica.tags.get("replicatefrom") and not primary.inspect(sql, replica.name):
-            if time.monotonic() > deadline:
-                raise Refusal(
-                    f"{replica.name} is not streaming, so the remaining replicas will not be restarted",
-                    "Repair that replica, then rerun site.yml.",
-                )
-            # PostgreSQL has no function that waits for a replica.
-            time.sleep(0.5)
+        # PostgreSQL has no function that waits for a replica.
+        for _ in poll(self._params["wait"], 0.5):
+            if replica.tags.get("replicatefrom") or primary.inspect(sql, replica.name):
+                return
+        raise Refusal(
+            f"{replica.name} is not streaming, so the remaining replicas will not be restarted",
+            "Repair that replica, then rerun site.yml.",
+        )
 
     def publish(self):
         """Add the new slots to Patroni's configuration."""

@@ -52,7 +52,6 @@ EXAMPLES = r"""
 """
 
 import contextlib
-import time
 from collections.abc import Callable, Mapping
 from typing import Any
 
@@ -61,6 +60,7 @@ from ansible.module_utils.basic import AnsibleModule
 from ..module_utils.patroni.cluster import parse_cluster
 from ..module_utils.patroni.connection import argument_spec, client_of
 from ..module_utils.patroni.rest import PatroniError
+from ..module_utils.polling import poll
 from ..module_utils.postgresql import standby
 from ..module_utils.postgresql.reader import connect, find_driver, one_line, verified_tls
 from ..module_utils.refusal import Refusal
@@ -82,19 +82,14 @@ def row(server: Mapping[str, Any], query: str, *parameters: str) -> Any:
 
 def wait_until(condition: Callable[[], object], seconds: float, problem: str) -> None:
     """Wait for a condition whose query may fail while a server restarts. Raises Refusal."""
-    deadline = time.monotonic() + seconds
-    while True:
+    for _ in poll(seconds, 0.2):
         try:
             if condition():
                 return
             reason = ""
         except (PatroniError, Refusal) as error:
             reason = f" ({error})"
-        if time.monotonic() >= deadline:
-            raise Refusal(
-                f"{problem} after {seconds:g} s{reason}", "Check journalctl -u patroni, then rerun the playbook."
-            )
-        time.sleep(0.2)
+    raise Refusal(f"{problem} after {seconds:g} s{reason}", "Check journalctl -u patroni, then rerun the playbook.")
 
 
 class RoleChange:

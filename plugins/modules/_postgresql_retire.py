@@ -37,11 +37,11 @@ EXAMPLES = r"""
 """
 
 import contextlib
-import time
 
 from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils.pgbouncer.remote import rows
+from ..module_utils.polling import poll
 from ..module_utils.postgresql import reader
 from ..module_utils.postgresql.objects import Change
 from ..module_utils.postgresql.reader import find_driver, one_line
@@ -64,12 +64,10 @@ WHERE refclassid = 'pg_authid'::regclass AND refobjid = (SELECT oid FROM pg_auth
 
 def wait_until_locked(session: Session, users: list[str]) -> list[str]:
     """Wait until a replica has replayed the primary's change, and return the users that can still log in."""
-    deadline = time.monotonic() + REPLAY_SECONDS
-    while (
-        left := [row["rolname"] for row in session.inspect(ROLES, users) if row["rolcanlogin"]]
-    ) and time.monotonic() < deadline:
-        # PostgreSQL sends no notification of replay.
-        time.sleep(0.2)
+    # PostgreSQL sends no notification of replay.
+    for _ in poll(REPLAY_SECONDS, 0.2):
+        if not (left := [row["rolname"] for row in session.inspect(ROLES, users) if row["rolcanlogin"]]):
+            break
     return left
 
 

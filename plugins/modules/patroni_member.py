@@ -104,6 +104,7 @@ from ..module_utils.files.content import replace_file
 from ..module_utils.patroni.connection import argument_spec, client_of
 from ..module_utils.patroni.member import Member, describe_pending, effective_tags, parse_member, with_tags
 from ..module_utils.patroni.rest import Client, PatroniError, UntrustedError
+from ..module_utils.polling import poll
 from ..module_utils.refusal import Refusal
 
 POLL_SECONDS = 0.2
@@ -116,8 +117,7 @@ def inspect(client: Client) -> Member:
 
 def await_member(client: Client, accept: Callable[[Member], bool], seconds: float, wanted: str) -> Member:
     """Poll until the member's state satisfies `accept`, and return it. Raises Refusal on timeout. UntrustedError is not retried."""
-    deadline = time.monotonic() + seconds
-    while True:
+    for _ in poll(seconds, POLL_SECONDS):
         found = ""
         try:
             member = inspect(client)
@@ -130,11 +130,9 @@ def await_member(client: Client, accept: Callable[[Member], bool], seconds: floa
             raise
         except PatroniError as error:
             found = str(error)
-        if time.monotonic() >= deadline:
-            raise Refusal(
-                f"Timed out after {seconds:g} s waiting for the member to be {wanted}: {found}. Check journalctl -u patroni on that host."
-            )
-        time.sleep(POLL_SECONDS)
+    raise Refusal(
+        f"Timed out after {seconds:g} s waiting for the member to be {wanted}: {found}. Check journalctl -u patroni on that host."
+    )
 
 
 def restart(client: Client, before: Member, params: dict[str, Any]) -> Member:

@@ -89,7 +89,6 @@ missing:
   sample: [1]
 """
 
-import time
 from collections.abc import Sequence
 
 from ansible.module_utils.basic import AnsibleModule
@@ -97,6 +96,7 @@ from ansible.module_utils.basic import AnsibleModule
 from ..module_utils.pgbackrest import heartbeat
 from ..module_utils.pgbackrest.members import reachable_only
 from ..module_utils.pgbackrest.repository import Stanza, parse
+from ..module_utils.polling import poll
 from ..module_utils.postgresql.sql import PSQL_OPTIONS, conninfo
 from ..module_utils.refusal import Refusal
 
@@ -113,12 +113,12 @@ def pgbackrest(module: AnsibleModule, *arguments: str) -> tuple[int, str, str]:
 
 def change(module: AnsibleModule, command: str, *, wait: bool = True) -> tuple[int, str, str]:
     """Run a command that locks the stanza. An archive-push that is failing for lack of the stanza holds that lock briefly."""
-    deadline = time.monotonic() + LOCK_SECONDS
-    while True:
+    # pgBackRest does not wait for its lock.
+    for _ in poll(LOCK_SECONDS if wait else 0, 0.3):
         code, out, err = pgbackrest(module, "--log-level-console=warn", *reachable_only(), command)
-        if not (wait and code and BUSY in out + err) or time.monotonic() > deadline:
-            return code, out, err
-        time.sleep(0.3)  # pgBackRest does not wait for its lock.
+        if not (code and BUSY in out + err):
+            break
+    return code, out, err
 
 
 def read(module: AnsibleModule) -> Stanza:

@@ -118,6 +118,7 @@ from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule, missing_required_lib
 
+from ..module_utils.polling import poll
 from ..module_utils.refusal import Refusal
 from ..module_utils.valkey import connection, forget
 from ..module_utils.valkey.connection import Endpoint, Fleet, ReplyError, ValkeyError, checked
@@ -169,8 +170,7 @@ def await_plan(
 
 def carry_out(fleet: Fleet, staying: Sequence[Endpoint], ids: Sequence[str], seconds: float) -> None:
     """Run CLUSTER FORGET on every member until none lists the IDs. Raises Refusal, ValkeyError."""
-    deadline = time.monotonic() + seconds
-    while True:
+    for _ in poll(seconds, POLL):
         replies = fleet.each({e: [("CLUSTER", "FORGET", identity) for identity in ids] for e in staying})
         for reply in (reply for found in replies.values() for reply in found):
             if not (isinstance(reply, ReplyError) and "Unknown node" in reply.problem):
@@ -179,11 +179,7 @@ def carry_out(fleet: Fleet, staying: Sequence[Endpoint], ids: Sequence[str], sec
         left = known.intersection(ids)
         if not left:
             return
-        if time.monotonic() > deadline:
-            raise Refusal(
-                f"{', '.join(sorted(left))} reappeared through gossip", "Rerun the playbook when all members are up."
-            )
-        time.sleep(POLL)
+    raise Refusal(f"{', '.join(sorted(left))} reappeared through gossip", "Rerun the playbook when all members are up.")
 
 
 def run(module: AnsibleModule) -> dict[str, Any]:

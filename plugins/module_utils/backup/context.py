@@ -9,7 +9,6 @@ import os
 import shutil
 import socket
 import tempfile
-import time
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
@@ -18,6 +17,7 @@ from ..files.content import make_folders, replace_file
 from ..files.lock import locked
 from ..patroni.cluster import Cluster, Member, parse_cluster
 from ..patroni.rest import Client, PatroniError
+from ..polling import poll
 from ..refusal import Refusal
 
 CONFIG = "/etc/holdfast/backup.json"
@@ -125,8 +125,7 @@ def inspect(context: Context) -> Cluster:
 
 def wait_for_leader(context: Context, seconds: float) -> Cluster:
     """Wait for a healthy leader and return the cluster. Raises Refusal on timeout."""
-    deadline = time.monotonic() + seconds
-    while True:
+    for _ in poll(seconds, 1):
         try:
             found = inspect(context)
             if any(member.is_leader and member.is_healthy for member in found.members):
@@ -134,9 +133,7 @@ def wait_for_leader(context: Context, seconds: float) -> Cluster:
             problem = "The cluster has no healthy leader"
         except Refusal as error:
             problem = str(error)
-        if time.monotonic() >= deadline:
-            raise Refusal(f"Timed out after {seconds:.0f} s. {problem}")
-        time.sleep(1)
+    raise Refusal(f"Timed out after {seconds:.0f} s. {problem}")
 
 
 def sources(cluster: Cluster, prefer: str = "replica") -> list[Member]:

@@ -16,6 +16,7 @@ from dataclasses import dataclass
 
 from ..files.content import replace_file
 from ..files.rights import rights_of_user
+from ..polling import poll
 from ..postgresql import limited
 from ..postgresql.reader import essential_libraries
 from ..postgresql.sql import PSQL_OPTIONS, conninfo
@@ -207,8 +208,7 @@ def _start(folder: str, data_dir: str, bin_dir: str, timeout: float) -> None:
 
 def _wait(instance: Instance, promote: bool, timeout: float) -> None:
     """Wait until the server accepts queries and, with promote, has finished recovery. Raises Refusal with the end of its log."""
-    deadline = time.monotonic() + timeout
-    while True:
+    for _ in poll(timeout, 0.25):
         try:
             if instance.query("SELECT pg_is_in_recovery()") == "f" or not promote:
                 return
@@ -217,9 +217,7 @@ def _wait(instance: Instance, promote: bool, timeout: float) -> None:
             problem = str(error)
         if not _runs(instance):
             raise Refusal(f"The restored server exited: {_tail(instance.folder)}")
-        if time.monotonic() >= deadline:
-            raise Refusal(f"Recovery did not finish within {timeout:.0f} s ({problem}): {_tail(instance.folder)}")
-        time.sleep(0.25)
+    raise Refusal(f"Recovery did not finish within {timeout:.0f} s ({problem}): {_tail(instance.folder)}")
 
 
 def _runs(instance: Instance) -> bool:

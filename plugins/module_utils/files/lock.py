@@ -3,8 +3,10 @@
 
 from __future__ import annotations
 
+import contextlib
 import fcntl
-import time
+
+from ..polling import poll
 
 POLL_SECONDS = 0.2
 
@@ -12,13 +14,9 @@ POLL_SECONDS = 0.2
 def locked(descriptor: int, seconds: float, *, shared: bool = False) -> bool:
     """Try to acquire a flock(2) lock within `seconds`, and return whether it succeeded. Raises OSError."""
     kind = fcntl.LOCK_SH if shared else fcntl.LOCK_EX
-    deadline = time.monotonic() + seconds
-    while True:
-        try:
+    # Poll, because flock(2) has no timeout.
+    for _ in poll(seconds, POLL_SECONDS):
+        with contextlib.suppress(BlockingIOError):
             fcntl.flock(descriptor, kind | fcntl.LOCK_NB)
             return True
-        except BlockingIOError:
-            if time.monotonic() >= deadline:
-                return False
-        # Poll, because flock(2) has no timeout.
-        time.sleep(POLL_SECONDS)
+    return False

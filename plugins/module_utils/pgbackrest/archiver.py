@@ -3,8 +3,9 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable
+
+from ..polling import wait_until
 
 WAIT_SECONDS = 60
 # Recovery recognizes a time target only by a later commit, which an idle cluster would not have.
@@ -22,7 +23,5 @@ def flush(query: Callable[[str], str]) -> int:
     query runs a psql script as a superuser. The wait can time out, so check the repository to confirm that the segment was archived.
     """
     segment, position = query(_SWITCH).split("|")
-    deadline = time.monotonic() + WAIT_SECONDS
-    while query(_WAITING.format(segment=segment)) != "0" and time.monotonic() < deadline:
-        time.sleep(0.05)
+    wait_until(lambda: query(_WAITING.format(segment=segment)) == "0", WAIT_SECONDS, 0.05)
     return int(position)

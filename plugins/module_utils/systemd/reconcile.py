@@ -10,6 +10,7 @@ from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
 
+from ..polling import poll
 from ..refusal import Refusal
 from . import journal
 from .disk import is_unloaded, read_file_state, read_record, resolved, write_record
@@ -137,18 +138,15 @@ def carry_out(systemd: Systemd, plan: Plan, status: Status, no_block: bool, rest
 
 def wait_for_guard(module: AnsibleModule, name: str, guard: list[str], timeout: int) -> None:
     """Return once the command succeeds. Raises Refusal with its output if it does not within timeout seconds."""
-    deadline = time.monotonic() + timeout
-    while True:
+    for _ in poll(timeout, GUARD_PAUSE_SECONDS):
         code, out, err = module.run_command(guard, environ_update={"LC_ALL": "C"})
         if code == 0:
             return
-        if time.monotonic() >= deadline:
-            said = (err or out).strip()
-            raise Refusal(
-                f"{name} was not restarted because the health check `{' '.join(guard)}` was still failing after {timeout} s: {said}",
-                "Fix the reported problem and rerun the playbook.",
-            )
-        time.sleep(GUARD_PAUSE_SECONDS)
+    said = (err or out).strip()
+    raise Refusal(
+        f"{name} was not restarted because the health check `{' '.join(guard)}` was still failing after {timeout} s: {said}",
+        "Fix the reported problem and rerun the playbook.",
+    )
 
 
 def is_queued(plan: Plan, before: Status, after: Status) -> bool:

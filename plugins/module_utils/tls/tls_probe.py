@@ -7,11 +7,11 @@ import hashlib
 import socket
 import ssl
 import struct
-import time
 from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
+from ..polling import poll
 from .endpoints import Endpoint, Handshake, Seen, problem
 
 CONNECT_SECONDS = 5
@@ -42,13 +42,11 @@ def problems(
     `servers` follows the ENDPOINT spec. `strangers` maps _tls_check option names to the paths of test certificates.
     """
     endpoints = [Endpoint(**server) for server in servers]
-    deadline = time.monotonic() + patience
     with ThreadPoolExecutor(max_workers=max(1, len(endpoints))) as workers:
-        while True:
+        for _ in poll(patience, PAUSE_SECONDS):
             found = list(workers.map(lambda endpoint: inspect(endpoint, ca_cert, strangers), endpoints))
-            if not any(found) or time.monotonic() >= deadline:
+            if not any(found):
                 break
-            time.sleep(PAUSE_SECONDS)
     named = {f"{each.name} ({each.address}:{each.port})": text for each, text in zip(endpoints, found, strict=True)}
     return {name: text for name, text in named.items() if text}
 

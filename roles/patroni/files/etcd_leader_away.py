@@ -12,7 +12,6 @@ from __future__ import annotations
 
 import os
 import sys
-import time
 from collections.abc import Mapping
 from typing import Any
 
@@ -28,6 +27,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.rest 
     UntrustedError,
     login_of,
 )
+from ansible_collections.holdfast.persistence.plugins.module_utils.polling import poll
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 
 PASSWORD = "/etc/holdfast/etcd-root-password"
@@ -47,8 +47,7 @@ def patroni_at(config: Mapping[str, Any], url: str = "") -> Client:
 
 def is_leader(patroni: Client, wait: float) -> bool:
     """Return whether this member holds the leader lock or acquires it within `wait` seconds. Raises PatroniError."""
-    deadline = time.monotonic() + wait
-    while True:
+    for _ in poll(wait, PAUSE_SECONDS):
         try:
             patroni.get("/leader")
             return True
@@ -58,9 +57,7 @@ def is_leader(patroni: Client, wait: float) -> bool:
             # No response means that Patroni is not running, so this host is not the leader.
             if error.status not in (None, 503):
                 raise
-        if time.monotonic() >= deadline:
-            return False
-        time.sleep(PAUSE_SECONDS)
+    return False
 
 
 def wake_others(config: Mapping[str, Any]) -> None:

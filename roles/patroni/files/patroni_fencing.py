@@ -26,6 +26,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.client i
 from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.keys import Keys
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni import agent, fencing
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.rest import PatroniError
+from ansible_collections.holdfast.persistence.plugins.module_utils.polling import poll
 from ansible_collections.holdfast.persistence.plugins.module_utils.programs.attempts import attempted
 
 SETTINGS = "/etc/holdfast/patroni-fencing.json"
@@ -209,11 +210,9 @@ class Fencing:
 
     def _await_other(self, leader: fencing.Leader, keys: Keys) -> None:
         """Wait up to ELECTION_SECONDS for a new leader."""
-        deadline = time.monotonic() + ELECTION_SECONDS
-        while (found := patiently(lambda: self._leader(keys), REVOKE_SECONDS)) is None or found == leader:
-            if time.monotonic() >= deadline:
+        for _ in poll(ELECTION_SECONDS, POLL_SECONDS):
+            if patiently(lambda: self._leader(keys), REVOKE_SECONDS) not in (None, leader):
                 return
-            time.sleep(POLL_SECONDS)
 
     def _run(self, leader: fencing.Leader) -> tuple[int | None, str]:
         """Run the fencing command, and return its exit status (None on timeout) and last line of stderr."""

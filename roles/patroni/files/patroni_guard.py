@@ -35,6 +35,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.kernel import
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni import agent, guard, waking
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.rest import Client, PatroniError, login_of
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.console import startup_message
+from ansible_collections.holdfast.persistence.plugins.module_utils.polling import wait_until
 from ansible_collections.holdfast.persistence.plugins.module_utils.programs.attempts import attempted
 
 SETTINGS = "/etc/holdfast/patroni-guard.json"
@@ -231,12 +232,8 @@ class Host:
 
     def stopped_within(self, seconds: float) -> bool:
         """Wait up to `seconds` for the unit to stop, and return whether it did."""
-        deadline = time.monotonic() + seconds
-        while self.state() in ("active", "activating", "deactivating", "reloading"):
-            if time.monotonic() >= deadline:
-                return False
-            time.sleep(0.1)
-        return True
+        running = ("active", "activating", "deactivating", "reloading")
+        return wait_until(lambda: self.state() not in running, seconds, 0.1)
 
     def stop(self, stuck: bool, watchdog: dict[str, Any]) -> None:
         """Stop Patroni and PostgreSQL, killing them if they are hung or a clean shutdown times out."""

@@ -13,6 +13,7 @@ import sys
 import time
 from typing import Any
 
+from ansible_collections.holdfast.persistence.plugins.module_utils.polling import wait_until
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.host import respread
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.host.local import (
@@ -81,11 +82,8 @@ def take_over(server: LocalServer) -> None:
     if info.get("master_link_status") != "up" or not 0 <= silence <= LINK_SILENCE_SECONDS:
         raise Refusal("The replication link is down.")
     server.call("CLUSTER", "FAILOVER")
-    deadline = time.monotonic() + TAKEOVER_SECONDS
-    while not view_of(server).myself.is_primary:
-        if time.monotonic() > deadline:
-            raise Refusal(f"The replica was not promoted within {TAKEOVER_SECONDS} s.")
-        time.sleep(POLL_SECONDS)
+    if not wait_until(lambda: view_of(server).myself.is_primary, TAKEOVER_SECONDS, POLL_SECONDS):
+        raise Refusal(f"The replica was not promoted within {TAKEOVER_SECONDS} s.")
 
 
 def run(config: dict[str, Any], memory_path: str) -> str:

@@ -6,14 +6,15 @@ from __future__ import annotations
 import contextlib
 import glob
 import hashlib
+import math
 import os
 import re
 import shutil
 import subprocess
-import time
 from collections.abc import Iterator
 
 from ...files.content import make_folders
+from ...polling import poll
 from ...refusal import Refusal
 from ...running import Process, run
 from ...valkey import connection
@@ -97,19 +98,18 @@ class Source:
             return SourceClient(self._socket)
         self._prepare()
         process = self._start()
-        deadline = time.monotonic() + START_SECONDS
-        while True:
+        for _ in poll(START_SECONDS, POLL):
             with contextlib.suppress(ValkeyError):
                 return SourceClient(self._socket)
-            if process.poll() is not None or time.monotonic() > deadline:
-                # timeout(1) forwards the signal.
-                process.terminate()
-                process.wait()
-                raise Refusal(
-                    f"The temporary server used to load {self.shard.file} did not start: {self.log()}",
-                    "Fix the reported error and retry",
-                )
-            time.sleep(POLL)
+            if process.poll() is not None:
+                break
+        # timeout(1) forwards the signal.
+        process.terminate()
+        process.wait()
+        raise Refusal(
+            f"The temporary server used to load {self.shard.file} did not start: {self.log()}",
+            "Fix the reported error and retry",
+        )
 
     @contextlib.contextmanager
     def useless(self) -> Iterator[None]:
@@ -130,8 +130,7 @@ class Source:
 
     def wait(self, client: Client, seconds: float | None) -> bool:
         """Wait up to `seconds` for the file to load, and return whether it has loaded. Raises Refusal."""
-        deadline = None if seconds is None else time.monotonic() + seconds
-        while True:
+        for _ in poll(math.inf if seconds is None else seconds, POLL):
             try:
                 info = parse_info(client.call("INFO", "persistence"))
             except ValkeyError as error:
@@ -140,9 +139,7 @@ class Source:
                 ) from error
             if info["loading"] == "0":
                 return True
-            if deadline is not None and time.monotonic() > deadline:
-                return False
-            time.sleep(POLL)
+        return False
 
     def loaded(self, client: Client) -> tuple[int, int, dict[int, Space]]:
         """Return the numbers of loaded and expired keys, and the non-empty databases."""

@@ -17,6 +17,7 @@ from ...patroni import waking
 from ...patroni.agent import keys_of
 from ...patroni.rest import Client, login_of
 from ...pgbackrest import wal_place
+from ...polling import poll
 from ...refusal import Refusal
 from . import handover, steps
 from .host import Host
@@ -50,19 +51,16 @@ def start(host: Host, config_file: str, *, lead: bool) -> None:
 
 def wait_until_leading(server: Server, seconds: float) -> None:
     """Wait until the server accepts writes. Raises Refusal."""
-    deadline = time.monotonic() + seconds
-    while True:
+    # There is no notification for promotion, so poll.
+    for _ in poll(seconds, POLL_SECONDS):
         # The server refuses connections during startup.
         with contextlib.suppress(Refusal):
             if server.ask("SELECT pg_is_in_recovery()") == "f":
                 return
-        if time.monotonic() >= deadline:
-            raise Refusal(
-                f"PostgreSQL {server.version} did not become primary within {seconds:.0f} s",
-                "Check the Patroni journal",
-            )
-        # There is no notification for promotion, so poll.
-        time.sleep(POLL_SECONDS)
+    raise Refusal(
+        f"PostgreSQL {server.version} did not become primary within {seconds:.0f} s",
+        "Check the Patroni journal",
+    )
 
 
 def wait_for_replica(host: Host, config_file: str, *, synchronous: bool, seconds: float) -> None:

@@ -6,12 +6,12 @@ from __future__ import annotations
 import json
 import os
 import shutil
-import time
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
 from ...files.rights import rights_of
+from ...polling import wait_until
 from ...progress.command import run_program
 from ...refusal import Refusal
 from ..sql import PSQL_OPTIONS, conninfo
@@ -128,12 +128,8 @@ class Server:
 
     def wait_replayed(self, position: str, seconds: float) -> bool:
         """Wait for a replica to replay past an LSN. Return False on timeout. Raises Refusal."""
-        deadline = time.monotonic() + seconds
-        while self.ask(f"SELECT pg_last_wal_replay_lsn() > '{position}'") != "t":
-            if time.monotonic() >= deadline:
-                return False
-            time.sleep(POLL_SECONDS)
-        return True
+        query = f"SELECT pg_last_wal_replay_lsn() > '{position}'"
+        return wait_until(lambda: self.ask(query) == "t", seconds, POLL_SECONDS)
 
 
 def as_options(settings: Mapping[str, str]) -> str:

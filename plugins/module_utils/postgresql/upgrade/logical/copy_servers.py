@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import os
 import pwd
-import time
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import Any
@@ -18,6 +17,7 @@ from ansible.module_utils.common.yaml import yaml_load
 from ....files.content import read_text, replace_file
 from ....files.rights import rights_of
 from ....pgbackrest import wal_place
+from ....polling import wait_until
 from ....refusal import Refusal
 from .. import prerequisites, steps
 from ..host import COPY_LOG, Host
@@ -154,9 +154,5 @@ class Beside:
 
     def _streams(self) -> bool:
         """Wait for the standby to start streaming. Return False on timeout."""
-        deadline = time.monotonic() + STREAM_SECONDS
-        while self.server.ask("SELECT count(*) FROM pg_stat_wal_receiver WHERE status = 'streaming'") != "1":
-            if time.monotonic() >= deadline:
-                return False
-            time.sleep(POLL_SECONDS)
-        return True
+        query = "SELECT count(*) FROM pg_stat_wal_receiver WHERE status = 'streaming'"
+        return wait_until(lambda: self.server.ask(query) == "1", STREAM_SECONDS, POLL_SECONDS)

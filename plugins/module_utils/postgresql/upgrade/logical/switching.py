@@ -18,6 +18,7 @@ from ansible.module_utils.common.yaml import yaml_load
 
 from ....files.content import read_text
 from ....patroni.agent import api_urls, keys_of
+from ....polling import poll, wait_until
 from ....refusal import Refusal
 from .. import cutover, steps, stopping
 from . import queries
@@ -168,14 +169,12 @@ class Switch:
             for name, url in api_urls(keys_of(member, cutover.ETCD_SECONDS)).items()
             if name != member["name"] and url
         }
-        deadline = time.monotonic() + MEMBER_SECONDS
-        while left := [name for name, url in urls.items() if _answers(url)]:
-            if time.monotonic() >= deadline:
-                raise Refusal(
-                    f"Patroni is still running on {', '.join(left)} after {MEMBER_SECONDS:.0f} s",
-                    "Check the Patroni journal",
-                )
-            time.sleep(POLL_SECONDS)
+        for _ in poll(MEMBER_SECONDS, POLL_SECONDS):
+            if not (left := [name for name, url in urls.items() if _answers(url)]):
+                return
+        raise Refusal(
+            f"Patroni is still running on {', '.join(left)} after {MEMBER_SECONDS:.0f} s", "Check the Patroni journal"
+        )
 
     def _open(self) -> bool:
         """Allow client connections once a replica is streaming. Return False if none is streaming in time."""
@@ -211,12 +210,10 @@ def step_aside(beside: Beside, seconds: float) -> None:
     # After an interrupted cutover, Patroni may already be running the new version here.
     if steps.reached(beside.host.state, steps.STOPPED):
         return
-    keys, deadline = keys_of(beside.member, cutover.ETCD_SECONDS), time.monotonic() + seconds
-    while (found := keys.get("initialize")) is None or found.value != beside.host.state["system"]:
-        if time.monotonic() >= deadline:
-            raise Refusal(
-                f"The old primary did not stop within {seconds:.0f} s", "Check the task output for the primary"
-            )
-        time.sleep(POLL_SECONDS)
+    keys, system = keys_of(beside.member, cutover.ETCD_SECONDS), beside.host.state["system"]
+    if not wait_until(
+        lambda: (found := keys.get("initialize")) is not None and found.value == system, seconds, POLL_SECONDS
+    ):
+        raise Refusal(f"The old primary did not stop within {seconds:.0f} s", "Check the task output for the primary")
     beside.host.save(reached=steps.STOPPING)
     beside.host.systemctl("stop")

@@ -10,6 +10,7 @@ import json
 import time
 from collections.abc import Mapping, Sequence
 
+from ....polling import wait_until
 from ....refusal import Refusal
 from ...sql import literal
 from .. import queries as of_server
@@ -87,12 +88,7 @@ class Traces:
         question = (
             f"SELECT count(*) >= {databases} FROM {self._slots} AND active AND confirmed_flush_lsn >= '{position}'"
         )
-        deadline = time.monotonic() + seconds
-        while self._old.ask(question) != "t":
-            if time.monotonic() >= deadline:
-                return False
-            time.sleep(0.05)
-        return True
+        return wait_until(lambda: self._old.ask(question) == "t", seconds, 0.05)
 
     def _change(self, statement: str, database: str) -> None:
         """Run DDL with a short lock timeout and retries to avoid blocking clients."""
