@@ -5,7 +5,7 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
 """Run the steps of a PostgreSQL major upgrade using logical replication.
 
-The prove step returns the number of tables that concurrent writes or the time limit kept it from verifying (`busy`). The switch step
+The `prove` step returns the number of tables that concurrent writes or the time limit kept it from verifying (`busy`). The `switch` step
 returns `opened` as false if no replica streamed in time; _postgresql_upgrade must then allow connections.
 """
 
