@@ -41,7 +41,7 @@ options:
     description: All cluster nodes. Only the address and port are used.
 extends_documentation_fragment:
   - holdfast.persistence.valkey
-  - holdfast.persistence.valkey.nodes
+  - holdfast.persistence.valkey_nodes
 """
 
 EXAMPLES = r"""

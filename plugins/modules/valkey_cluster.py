@@ -42,7 +42,7 @@ options:
 extends_documentation_fragment:
   - holdfast.persistence.valkey
   - holdfast.persistence.valkey.moves
-  - holdfast.persistence.valkey.nodes
+  - holdfast.persistence.valkey_nodes
 attributes:
   check_mode:
     description: Returns the plan without making changes.

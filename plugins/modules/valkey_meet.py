@@ -31,7 +31,7 @@ options:
     default: 60
 extends_documentation_fragment:
   - holdfast.persistence.valkey
-  - holdfast.persistence.valkey.nodes
+  - holdfast.persistence.valkey_nodes
 attributes:
   check_mode:
     description: Reports which servers would be reconnected.

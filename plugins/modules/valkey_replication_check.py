@@ -59,7 +59,7 @@ extends_documentation_fragment:
   - holdfast.persistence.valkey
   - holdfast.persistence.valkey.sentinel
   - holdfast.persistence.read_only
-  - holdfast.persistence.valkey.nodes
+  - holdfast.persistence.valkey_nodes
 seealso:
   - module: holdfast.persistence.valkey_cluster
 """
