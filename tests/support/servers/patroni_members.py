@@ -154,7 +154,8 @@ class Cluster:
             "bin_dir": str(self.programs[version]), "pgpass": str(home / "pgpass"), "use_unix_socket": True, "use_unix_socket_repl": True,
             "authentication": {kind: {"username": user, "password": "secret"} for kind, user in users.items()},
             "parameters": {"unix_socket_directories": str(home)},
-            "pg_hba": [f"local all {USER},postgres trust", f"local replication {USER} trust", "local replication replicator trust",
+            "pg_hba": [f"local all {USER} trust", "local all postgres trust",
+                       f"local replication {USER} trust", "local replication replicator trust",
                        "host replication replicator 127.0.0.1/32 trust", "host postgres rewinder 127.0.0.1/32 trust",
                        "host all all 127.0.0.1/32 trust"],
         }  # fmt: skip
