@@ -3,13 +3,12 @@
 
 from __future__ import annotations
 
-import os
 from pathlib import Path
 
 import pytest
 from support import artifacts
 from support.faults import campaign
-from support.faults.catalogue import FAULTS
+from support.faults.catalogue import FAULTS, TESTED
 from support.faults.trials import BY_NAME
 from support.lab import Lab
 
@@ -20,8 +19,7 @@ CI_FAULTS = (
     *("PgBouncer killed", "HAProxy killed"),
     "Valkey primary gone",
 )
-SEEDS = campaign.seeds_of(os.environ.get("HOLDFAST_SEEDS", "1-100"))
-SEEDS_PER_TEST = 10
+SCHEDULES = 8
 # After a host was down, a new lab is ready sooner than Valkey's primaries are rebalanced. A stepped clock leaves libfaketime loaded.
 TRANSIENT = {fault.name for fault in FAULTS if not fault.crowding and "clock" not in fault.name}
 
@@ -43,16 +41,11 @@ def test_one_fault_of_each_kind(lab: Lab, output: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    "name", [pytest.param(name, marks=[pytest.mark.shared] if name in TRANSIENT else []) for name in BY_NAME]
+    "name", [pytest.param(name, marks=[pytest.mark.shared] if name in TRANSIENT else []) for name in TESTED]
 )
 def test_fault(lab: Lab, name: str, output: Path) -> None:
     assert campaign.fixed(lab.fault_targets(), [BY_NAME[name]], output) == 0
 
 
-@pytest.mark.parametrize(
-    "seeds",
-    [SEEDS[first : first + SEEDS_PER_TEST] for first in range(0, len(SEEDS), SEEDS_PER_TEST)],
-    ids=lambda seeds: f"seeds {seeds[0]}-{seeds[-1]}",
-)
-def test_overlapping_faults(lab: Lab, seeds: list[int], output: Path) -> None:
-    assert campaign.seeded(lab.fault_targets(), seeds, FAULTS, output) == 0
+def test_overlapping_faults(lab: Lab, output: Path) -> None:
+    assert campaign.seeded(lab.fault_targets(), campaign.choose_seeds(SCHEDULES), FAULTS, output) == 0

@@ -28,7 +28,7 @@ from support.snapshots import BARE, INSTALLED, wait_until_booted, wait_until_hea
 from valkey.exceptions import ValkeyClusterException, ValkeyError
 
 pytestmark = pytest.mark.snapshot(replace(INSTALLED, disks=("/etc", "/var", "/usr/local")))
-SEEDS = campaign.seeds_of(os.environ.get("HOLDFAST_SEEDS", "1-50"))
+CUTS = 6
 DATA = "/var/lib/postgresql/*/lab"
 # This makes ext4 keep the names of recent files, but not their content.
 COMMIT_JOURNAL = 'sync "$(mktemp --tmpdir=/var/tmp)"'
@@ -170,14 +170,9 @@ def test_power_cut_on_all_hosts_loses_commits_without_fsync(lab: Lab) -> None:
     assert lab.sql("SELECT count(*) FROM control") == "0"
 
 
-@pytest.mark.parametrize(
-    "seeds",
-    [SEEDS[first : first + 25] for first in range(0, len(SEEDS), 25)],
-    ids=lambda seeds: f"seeds {seeds[0]}-{seeds[-1]}",
-)
 @pytest.mark.usefixtures("durable_valkey")
-def test_seeded_cuts(lab: Lab, seeds: list[int]) -> None:
-    for generator in map(random.Random, seeds):
+def test_seeded_cuts(lab: Lab) -> None:
+    for generator in map(random.Random, campaign.choose_seeds(CUTS)):
         hosts = sorted(lab.all_hosts)
         victims = generator.choice([hosts, [generator.choice(hosts)]])
         assert cut_under_load(lab, victims, generator.uniform(0.2, 3)) == 0

@@ -13,6 +13,7 @@ from __future__ import annotations
 import argparse
 import json
 import os
+import random
 import subprocess
 import sys
 import time
@@ -265,6 +266,14 @@ def seeds_of(words: str) -> list[int]:
         return list(range(int(first), int(last if dash else first) + 1))
     except ValueError:
         raise argparse.ArgumentTypeError(f"{words} is neither a number nor a range such as 1-100") from None
+
+
+def choose_seeds(count: int) -> list[int]:
+    """Return new seeds for a test and print them. HOLDFAST_SEEDS repeats an earlier run, or selects a longer one."""
+    first = random.SystemRandom().randrange(1 << 32)
+    words = os.environ.get("HOLDFAST_SEEDS") or f"{first}-{first + count - 1}"
+    print(f"HOLDFAST_SEEDS={words}")
+    return seeds_of(words)
 
 
 def main(arguments: Sequence[str] | None = None) -> None:

@@ -321,6 +321,17 @@ _EVERY = [*PROCESSES, *HOSTS, *NETWORKS, *STORES, *TWO, *WORK]
 # The power loss runs last to clear any state left by the other faults.
 FAULTS = [*_interleaved([f for f in _EVERY if f.crowding], [f for f in _EVERY if not f.crowding]), POWER_LOSS]
 
+# Faults that only `make faults` and the random schedules inject, and the fault or test that covers each in the full suite.
+REPETITIONS = {
+    "etcd follower killed": "etcd leader killed",
+    "etcd follower stopped": "etcd leader stopped",
+    "replica's host paused": "replica cut off",
+    "data disk full": "WAL disk full",
+    "planned switchover": "test_switchover.py::test_switchover_under_load_causes_no_errors",
+    "power loss": "test_power_cuts.py::test_cuts_in_the_fault_campaign",
+}
+TESTED = [fault.name for fault in FAULTS if fault.name not in REPETITIONS]
+
 NOT_RUN = {
     "clock of a whole host": "containers share the machine's clock, and its kernel lets nobody set it for one of them; etcd and"
     " HAProxy cannot be shown another one",

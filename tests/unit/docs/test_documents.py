@@ -13,7 +13,7 @@ import yaml
 from ansible_collections.holdfast.persistence.plugins.module_utils.monitoring.rules import ELSEWHERE, RULES
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.validation import RULE_NAMES
 from support import rooms
-from support.faults.catalogue import FAULTS
+from support.faults.catalogue import TESTED
 
 ROOT = Path(__file__).resolve().parents[3]
 ROLES = sorted(path.parts[-3] for path in ROOT.glob("roles/*/meta/argument_specs.yml"))
@@ -162,7 +162,7 @@ def words(path: Path) -> set[str]:
 
 def is_test(name: str) -> bool:
     """Return whether an ID names an existing test. Only the fault test may have a parameter."""
-    if name in {f"{FAULT_TEST}[{fault.name}]" for fault in FAULTS}:
+    if name in {f"{FAULT_TEST}[{fault}]" for fault in TESTED}:
         name = FAULT_TEST
     file, _colons, function = name.partition("::")
     path = ROOT / f"tests/{file}".replace("tests/molecule/", "molecule/default/tests/")
@@ -192,7 +192,8 @@ def test_every_promise_names_an_existing_test(page: str) -> None:
 @pytest.mark.parametrize(
     ("column", "cell", "reported"),
     [
-        ("test", f"{FAULT_TEST}[power loss]", []),
+        ("test", f"{FAULT_TEST}[replica killed]", []),
+        ("test", f"{FAULT_TEST}[power loss]", [f"{FAULT_TEST}[power loss]"]),
         ("test", f"{FAULT_TEST}[flood]", [f"{FAULT_TEST}[flood]"]),
         ("test", f"{FAULT_TEST}_renamed", [f"{FAULT_TEST}_renamed"]),
         ("test", "e2e/test_missing.py::test_fault", ["e2e/test_missing.py::test_fault"]),
