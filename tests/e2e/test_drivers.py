@@ -18,8 +18,8 @@ import pytest
 from drivers import catalogue, psycopg_suite, report, switched
 from drivers.tier import Tier
 
-# For each kind of statement, on each of eight connections.
-STATEMENTS = int(os.environ.get("HOLDFAST_DRIVER_STATEMENTS", "1300"))
+# For each kind of statement, on each of eight connections. Drivers that prepare a statement only after repeated use do so after five.
+STATEMENTS = int(os.environ.get("HOLDFAST_DRIVER_STATEMENTS", "200"))
 PSYCOPG_SOURCE = os.environ.get("HOLDFAST_PSYCOPG", "")
 
 
