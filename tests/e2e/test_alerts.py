@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Real faults raise their alerts in time, and the alerts reach a webhook. The tests update docs/benchmarks/alerts.md."""
+"""Real faults raise their alerts in time, and the alerts reach a webhook.
+
+With HOLDFAST_ALERT_SPEEDUP=1, the tests use the shipped durations and update docs/benchmarks/alerts.md.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,7 @@ from support.snapshots import MONITORED
 NAMES = tuple(signs.SIGNS) if os.environ.get("HOLDFAST_ALL_ALERT_FAULTS") else signs.REPRESENTATIVE
 
 
-# Configuring the webhook suppresses most alerts for five minutes, which is too long to repeat for each fault.
+# A new lab with a webhook takes longer than most faults, so they share one.
 @pytest.mark.snapshot(MONITORED)
 @pytest.mark.parametrize("maintenance", [False, True], ids=["normal operation", "maintenance"])
 def test_fault_raises_its_alert(lab: Lab, maintenance: bool) -> None:

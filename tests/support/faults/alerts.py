@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Inject faults into a monitored lab and check which alerts are delivered.
 
-Each fault lasts until the webhook receives its alert. Results are written to results/alerts.json and docs/benchmarks/alerts.md.
+Each fault lasts until the webhook receives its alert. Results are written to results/alerts.json and docs/benchmarks/alerts.md,
+unless the durations are scaled (timescale.py).
 Late alerts and unexpected critical alerts count as failures. Run by tests/e2e/test_alerts.py.
 """
 
@@ -21,6 +22,7 @@ from support.faults.catalogue import Fault
 from support.faults.operations import finish
 from support.faults.signs import SIGNS, Seen
 from support.faults.targets import FaultTargets, LabError, await_true
+from support.faults.timescale import SPEEDUP, ScaledMonitoring, scale_windows
 from support.faults.trials import RECOVERY_LIMIT
 from support.faults.watch import FOR_PEOPLE, Labels, Prometheus, webhook
 
@@ -59,7 +61,7 @@ class Watched:
 
     def __init__(self, lab: FaultTargets, prometheus: Prometheus, received: list[Labels]) -> None:
         self._lab, self._prometheus, self._received = lab, prometheus, received
-        self._rules = prometheus.rules()
+        self._monitoring = ScaledMonitoring(lab)
 
     def in_turn(self, faults: Sequence[Fault]) -> Iterator[Fault]:
         """Yield each fault as soon as its alert is neither active nor suppressed."""
@@ -85,18 +87,19 @@ class Watched:
         if not sign.alert:
             return True
         scopes = SCOPES.get(sign.alert, ())
-        return not sign.is_in(active) and not any(self._prometheus.series(scope.start) for scope in scopes)
+        return not sign.is_in(active) and not any(self._prometheus.series(scale_windows(one.start)) for one in scopes)
 
     def attempt(self, fault: Fault) -> Seen:
         """Inject the fault, wait for its alert, revert the fault, and wait for recovery. Raises LabError."""
         sign, seen = SIGNS[fault.name], Seen(time.strftime("%Y-%m-%d"))
+        self._monitoring.shorten(sign.alert)
         wound = fault.strike(self._lab)
         struck = wound.begun or time.monotonic()
         try:
             self._knock()
             await_true(wound.happened, 20)
             if sign.alert:
-                seen.bound = self._rules[sign.alert]["duration"] + signs.SEEN
+                seen.bound = self._prometheus.rules()[sign.alert]["duration"] + signs.SEEN
                 self._await_alert(sign, seen, struck)
             else:
                 # No alert is expected, so there is nothing to poll for.
@@ -131,7 +134,8 @@ def run(lab: FaultTargets, faults: Sequence[Fault]) -> int:
         for fault in watched.in_turn(faults):
             received.clear()
             seen = watched.attempt(fault)
-            write({**read(), fault.name: seen})
+            if SPEEDUP == 1:
+                write({**read(), fault.name: seen})
             found = signs.problems(fault.name, seen)
             print(time.strftime("%T"), signs.row(fault.name, seen), *found, flush=True)
             problems += len(found)
