@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Run the tests that need no server under each supported ansible-core release that `make test` does not use.
+"""The version matrix: each ansible-core release that `make test` does not use, with its own Debian release and connection type.
 
-The newest release also deploys and verifies a cluster over SSH, and restores a database. Its hosts resemble Ubuntu 26.04.
+Every release runs the tests that depend on Ansible and need no server, then deploys and verifies a cluster.
+The newest also runs sanity and restores a database. Its hosts run Debian 13 and resemble Ubuntu 26.04.
 Each release has a virtual environment in .cache/ansible-core, which is reused until its requirements change.
 The output of each part is saved alongside it. Select with -k, for example -k "2.22 and unit".
 """
@@ -24,26 +25,36 @@ from support import backups, playbook
 from support.ansible_releases import RELEASES, Release
 from support.interpreters import find_python
 from support.lab import Lab
-from support.snapshots import BARE
+from support.snapshots import BARE, Snapshot
 from support.workload import refused
 
 ROOT = Path(__file__).resolve().parents[2]
 CACHE = ROOT / ".cache/ansible-core"
 TAIL_LINES = 40
 PYTEST = ("python", "-m", "pytest")
+# A unit test depends on the release if it imports Ansible or a plugin, or runs one of Ansible's programs.
+USES_ANSIBLE = re.compile(
+    r"^\s*(from|import) ansible[.\s]|plugins\.(action|callback|filter|lookup|modules)\b|ansible-(playbook|inventory|doc)\b",
+    re.MULTILINE,
+)
+UNIT_TESTS = [
+    str(path.relative_to(ROOT))
+    for path in sorted(ROOT.glob("tests/unit/**/test_*.py"))
+    if path.parent.name == "plugins" or USES_ANSIBLE.search(path.read_text(encoding="utf-8"))
+]
 PARTS = {
-    "unit": (*PYTEST, "--numprocesses=auto", "--dist=loadfile", "tests/unit"),
+    "unit": (*PYTEST, "--numprocesses=auto", "--dist=loadfile", *UNIT_TESTS),
     # The installation test creates its own environment, so its result is the same under every release.
     "packaging": (*PYTEST, "tests/packaging", "--ignore", "tests/packaging/test_install.py"),
     # The module tests that start no server.
     "module": (*PYTEST, "tests/module/patroni", "tests/module/pgbackrest"),
-    "sanity": ("tools/sanity",),
 }
+# The sanity tests that load the collection with ansible-core's own code. The others check style, and `make e2e` runs them.
+SANITY_TESTS = ("ansible-doc", "import", "runtime-metadata", "validate-modules")
 # Development requirements that depend on a particular ansible-core, or only check style.
 EXCLUDED = {"ansible", "ansible-core", "ansible-lint", "molecule", "molecule-plugins", "mypy", "ruff", "yamllint"}
-# Tests parse the output of the ansible.posix.json callback.
-TEST_COLLECTIONS = ("ansible.posix",)
-SSH_HOSTS = replace(BARE, name="ssh-hosts", environment={"HOLDFAST_LAB_CONNECTION": "ssh"})
+# Tests parse the output of the ansible.posix.json callback, and reach hosts through Docker.
+TEST_COLLECTIONS = ("ansible.posix", "community.docker")
 # The two differences that Debian can show. sudo-rs 0.2.5 does not know the lab's umask setting.
 IMITATE_UBUNTU = """set -e
 apt-get -qq update
@@ -81,12 +92,6 @@ def create_environment(release: Release, python: Path, directory: Path) -> None:
             archive.extractall(directory / f"lib/python{release.python}/site-packages", members)
 
 
-def use_released_dill(site_packages: Path) -> None:
-    """Replace the GitHub archive of dill that ansible-test 2.22 pins for pylint, so that a package index is sufficient."""
-    path = site_packages / "ansible_test/_data/requirements/sanity.pylint.txt"
-    path.write_text(re.sub(r"(?m)^dill ?@.*$", "dill", path.read_text(encoding="utf-8")), encoding="utf-8")
-
-
 @pytest.fixture(scope="module", params=RELEASES, ids=lambda release: release.core)
 def venv(request: pytest.FixtureRequest) -> Path:
     """The virtual environment of a release."""
@@ -101,7 +106,6 @@ def venv(request: pytest.FixtureRequest) -> Path:
             shutil.rmtree(directory)
         create_environment(release, python, directory)
         stamp.write_text(contents, encoding="utf-8")
-    use_released_dill(directory / f"lib/python{release.python}/site-packages")
     return directory
 
 
@@ -123,13 +127,44 @@ def test_release(venv: Path, part: str) -> None:
     run_part(venv, part, PARTS[part])
 
 
+@pytest.mark.parametrize("venv", RELEASES[-1:], indirect=True, ids=lambda release: release.core)
+def test_sanity(venv: Path) -> None:
+    run_part(venv, "sanity", ("tools/sanity", *(f"--test={name}" for name in SANITY_TESTS)))
+
+
+def describe_hosts(release: Release) -> Snapshot:
+    """Return the snapshot of bare hosts with a release's Debian suite and connection type."""
+    environment = {"HOLDFAST_SUITE": release.suite, "HOLDFAST_LAB_CONNECTION": release.connection}
+    return replace(BARE, name=f"bare-{release.suite}-{release.connection}", environment=environment)
+
+
+def run_molecule_scenario(venv: Path, lab: Lab) -> list[playbook.Run]:
+    """Deploy twice and verify. The steps run without Molecule itself, because its Docker driver sets the connection of each host."""
+    runs = [lab.play("molecule/default/converge.yml", "--diff") for _run in range(2)]
+    assert runs[-1].changes == {}
+    # The verifier also searches files, process lists and journals for secrets.
+    run_part(venv, "verify", (*PYTEST, "molecule/default/tests"))
+    return runs
+
+
+@pytest.mark.parametrize(
+    "venv",
+    [pytest.param(release, marks=pytest.mark.snapshot(describe_hosts(release))) for release in RELEASES[:-1]],
+    indirect=True,
+    ids=lambda release: f"{release.core}-{release.suite}-{release.connection}",
+)
+def test_molecule_scenario(venv: Path, lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(playbook, "BIN", venv / "bin")
+    run_molecule_scenario(venv, lab)
+
+
 @pytest.fixture
 def ubuntu_hosts(lab: Lab) -> None:
     for host in lab.all_hosts.values():
         host.check_output(IMITATE_UBUNTU)
 
 
-@pytest.mark.snapshot(SSH_HOSTS)
+@pytest.mark.snapshot(describe_hosts(RELEASES[-1]))
 @pytest.mark.usefixtures("ubuntu_hosts")
 @pytest.mark.parametrize("venv", RELEASES[-1:], indirect=True, ids=lambda release: release.core)
 def test_ubuntu_requires_the_latest_release_and_an_opt_in(
@@ -140,23 +175,19 @@ def test_ubuntu_requires_the_latest_release_and_an_opt_in(
     refused(lab, "Set host_allow_untested_os to true", "preflight")
 
 
-@pytest.mark.snapshot(SSH_HOSTS)
+@pytest.mark.snapshot(describe_hosts(RELEASES[-1]))
 @pytest.mark.usefixtures("ubuntu_hosts")
 @pytest.mark.parametrize("venv", RELEASES[-1:], indirect=True, ids=lambda release: release.core)
 def test_molecule_scenario_and_restore_over_ssh_leak_no_secret(
     venv: Path, lab: Lab, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
-    """The scenario's steps run without Molecule itself, because its Docker driver sets the connection of each host."""
     monkeypatch.setattr(playbook, "BIN", venv / "bin")
     inventory = tmp_path / "ubuntu.yml"
     inventory.write_text(
         "all: {vars: {host_allow_untested_os: true, cluster_postgresql_version: 17, ansible_ssh_use_tty: false}}"
     )
     lab = lab.including(inventory)
-    runs = [lab.play("molecule/default/converge.yml", "--diff") for _run in range(2)]
-    assert runs[-1].changes == {}
-    # The verifier also searches files, process lists and journals for secrets.
-    run_part(venv, "verify", (*PYTEST, "molecule/default/tests"))
+    runs = run_molecule_scenario(venv, lab)
 
     lab.sql("CREATE TABLE sample_rows AS SELECT generate_series(1, 1000) AS id", "orderdb")
     backups.run(lab, *backups.job("logical", databases=["orderdb"], source="primary"))
