@@ -17,7 +17,7 @@ import signal
 import subprocess
 import sys
 import threading
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
 from dataclasses import asdict
 from typing import Any
@@ -49,14 +49,14 @@ CREATE TRIGGER rest BEFORE INSERT ON {OWNER}.drivers_written_0 FOR EACH ROW EXEC
 class Program:
     """A running driver test program, which reads first and then writes."""
 
-    def __init__(self, driver: Driver, tier: Tier, port: int, count: int) -> None:
+    def __init__(self, driver: Driver, environment: Mapping[str, str], count: int) -> None:
         self.driver = driver
         self._reported: dict[str, Result] = {}
         self._news = threading.Condition()
         self._begun = False
         database = DATABASE if driver.pool == TRANSACTION else f"{DATABASE}_session"
         self.process = subprocess.Popen(
-            [*driver.command, str(WORKERS), str(count)], env={**tier.environment(port, database), **driver.variables},
+            [*driver.command, str(WORKERS), str(count)], env={**environment, "PGDATABASE": database, **driver.variables},
             cwd=PROGRAMS, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, process_group=0,
         )  # fmt: skip
         threading.Thread(target=self._listen, daemon=True).start()
@@ -90,9 +90,9 @@ class Program:
 
 
 @contextmanager
-def at_work(tier: Tier, port: int, chosen: Iterable[Driver], count: int) -> Iterator[list[Program]]:
-    """Start the driver programs and kill them on exit."""
-    programs = [Program(driver, tier, port, count) for driver in chosen]
+def at_work(environment: Mapping[str, str], chosen: Iterable[Driver], count: int) -> Iterator[list[Program]]:
+    """Start the driver programs with the libpq variables in an environment, and kill them on exit."""
+    programs = [Program(driver, environment, count) for driver in chosen]
     try:
         for program in programs:
             program.begin()
@@ -120,7 +120,7 @@ def through(tier: Tier, bouncer: Bouncer, chosen: Iterable[Driver], count: int =
     standby = tier.standby()
     with ExitStack() as stack:
         with held(tier, "drivers_0"):
-            programs = stack.enter_context(at_work(tier, bouncer.port, chosen, count))
+            programs = stack.enter_context(at_work(tier.environment(bouncer.port), chosen, count))
         tier.switch(standby, bouncer)
         early = [program.driver.name for program in programs if not program.still("read")]
         assert not early, f"had read everything before the switchover was over: {', '.join(early)}"

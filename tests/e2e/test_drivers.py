@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """PostgreSQL drivers through PgBouncer, on local servers: the guarantees that docs/drivers.md documents.
 
+test_disruptions.py has the switchovers and the failover.
 These tests write no files in the checkout. To regenerate the page and tests/drivers/results.json, set HOLDFAST_WITNESS and run:
 
     PYTHONPATH=.link:tests python -m drivers.report
@@ -15,7 +16,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from drivers import catalogue, psycopg_suite, report, switched
+from drivers import catalogue, psycopg_suite, report
 from drivers.tier import Tier
 
 # For each kind of statement, on each of eight connections. Drivers that prepare a statement only after repeated use do so after five.
@@ -42,11 +43,6 @@ def test_no_wrong_rows_on_any_pool_and_no_errors_on_the_documented_pool(
     results = {driver.name: report.measured(tier, bouncer, driver, STATEMENTS) for driver in all_drivers}
     assert report.problems({"drivers": results}) == []
     assert [name for name, entry in results.items() if not entry[entry["pool"]]["checks"]["read"]["right"]] == []
-
-
-def test_drivers_survive_a_switchover_and_a_failover(tier: Tier, all_drivers: list[catalogue.Driver]) -> None:
-    with_defaults = [driver for driver in all_drivers if driver.usual]
-    assert switched.problems(switched.through(tier, tier.bouncer(report.SUITE, {}), with_defaults)) == []
 
 
 @pytest.mark.dotnet

@@ -1,17 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Metrics, dashboards and access control of the monitoring tier, and the absence of alerts during planned maintenance.
+"""Metrics, dashboards and access control of the monitoring tier.
 
-tests/support/faults/alerts.py covers the alerts that faults raise.
+test_alerts.py covers the alerts that faults raise, and test_disruptions.py their absence during planned maintenance.
 """
 
 from __future__ import annotations
 
 import itertools
 import json
-import os
 import ssl
 import subprocess
-import time
 import urllib.error
 import urllib.request
 from pathlib import Path
@@ -21,12 +19,10 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.monitoring.ru
 from ansible_collections.holdfast.persistence.plugins.module_utils.status.trends import SERIES
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.dashboards import console
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.dashboards.content import DASHBOARDS
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.monitoring.alerts import DISRUPTION
-from support import newer_packages, workload
 from support.faults.alerts import CALM
+from support.faults.timescale import ScaledMonitoring
 from support.faults.watch import Prometheus
 from support.lab import Lab, eventually
-from support.ledger import Ledger
 from support.readiness import retry
 from support.snapshots import MONITORED
 
@@ -36,9 +32,6 @@ EXPORTERS = [9100, 9187, 27001, 27002]
 SERVERS = [9090, 9093]
 # With TLS 1.3, a rejected certificate may cause an error only when the response is read.
 REFUSED = (urllib.error.URLError, ssl.SSLError, ConnectionError)
-SWITCHOVERS = int(os.environ.get("HOLDFAST_SWITCHOVERS", "20"))
-# How long a host, member, route or service must be down before its alert fires.
-PENDING_SECONDS = 150
 
 
 @pytest.fixture
@@ -213,45 +206,6 @@ def test_metrics_agent_uses_little_memory(lab: Lab) -> None:
         assert int(proportional) < 40 * 1024
 
 
-def switch_over(lab: Lab) -> None:
-    for _switchover in range(SWITCHOVERS):
-        before = lab.leader()
-        lab.play("switchover")
-        assert lab.leader() != before
-
-
-def update_packages(lab: Lab) -> None:
-    containers = [host.backend.name for host in (*lab.hosts.values(), lab.backup)]
-    major = lab.hosts["node1"].check_output("ls /usr/lib/postgresql")
-    names = [f"postgresql-{major}", "haproxy", "pgbouncer", "valkey-server", "valkey-tools"]
-    newer_packages.offer(containers, names, f"+holdfast{int(time.time())}")
-    lab.play("update")
-
-
-def rotate_secrets(lab: Lab) -> None:
-    lab.play("rotate_certificates")
-    workload.rotate_passwords(lab)
-    lab.play("rotate_passwords", rotate_passwords_finish=True)
-
-
-def test_planned_maintenance_raises_no_alert(lab: Lab, prometheus: Prometheus) -> None:
-    """Playbooks suppress the alerts for what they disrupt, so the maintenance is followed by enough time for a suppressed alert to fire."""
-    assert eventually(prometheus.firing, lambda alerts: not alerts, CALM) == []
-    started = time.monotonic()
-    with Ledger.pooled(lab, pause=0.1) as ledger:
-        switch_over(lab)
-        rotate_secrets(lab)
-        update_packages(lab)
-    # Alerts about restarts and failovers look back in time, and must not see this switchover when the suppression ends.
-    # It is rejected until the ledger's clients have left the PgBouncer process that the update replaced.
-    lab.play("switchover")
-    recent = f"count_over_time({DISRUPTION}[5m])"
-    assert eventually(lambda: prometheus.series(recent), lambda series: not series, CALM) == []
-    time.sleep(PENDING_SECONDS)  # No condition shows that an alert will not fire.
-    assert prometheus.begun(started) == []
-    assert (ledger.errors, ledger.lost()) == ([], [])
-
-
 def test_run_without_changes_does_not_clear_alerts(lab: Lab, prometheus: Prometheus) -> None:
     replica = next(name for name in lab.hosts if name != lab.leader())
     expected = {"PostgreSQLMemberDown", "PostgreSQLReplicaBroken", "ServiceDown"}
@@ -259,6 +213,7 @@ def test_run_without_changes_does_not_clear_alerts(lab: Lab, prometheus: Prometh
     def list_firing() -> set[str]:
         return expected & {alert["alertname"] for alert in prometheus.firing()}
 
+    ScaledMonitoring(lab.fault_targets()).shorten(*expected)
     lab.hosts[replica].check_output("systemctl stop patroni")
     assert eventually(list_firing, expected.__eq__, CALM) == expected
     assert lab.play("site", "--tags", "valkey").changes == {}

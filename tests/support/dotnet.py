@@ -139,12 +139,8 @@ class Writers:
         self._running = self._executor.submit(self._run)
         return self
 
-    def stop(self) -> None:
-        """Make the current round the last one, without waiting for it."""
-        self._end.set()
-
     def __exit__(self, *_error: object) -> None:
-        self.stop()
+        self._end.set()
         self._executor.shutdown()
         # A client that crashed has no entry in `rounds`, so its failure must be raised here.
         self._running.result()
@@ -153,7 +149,7 @@ class Writers:
         """Return the number of acknowledged streams that are missing or incorrectly projected."""
         words = ("marten", "verify", "--schema", self._schema, "--acknowledged", str(self.acknowledged))
         with Application(self._connection_string, self._directory / "verify", *words) as verification:
-            # Each stream takes two queries, and a rolling update leaves tens of thousands.
+            # Each stream takes two queries, and a rolling update leaves thousands.
             return verification.result(900)
 
 

@@ -50,6 +50,8 @@ function side_by_side(int $workers, callable $act): array
     $pipes = [];
     for ($worker = 0; $worker < $workers; $worker++) {
         [$mine, $its] = stream_socket_pair(STREAM_PF_UNIX, STREAM_SOCK_STREAM, 0);
+        // By default, the parent would give up on a worker after 60 s.
+        stream_set_timeout($mine, 3600);
         if (pcntl_fork() === 0) {
             fclose($mine);
             $tally = fresh();
