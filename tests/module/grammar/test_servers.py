@@ -41,8 +41,8 @@ from support.servers.ports import free_ports
 from support.servers.postgresql_releases import lay_out, unpack
 from support.servers.run_module import run_module
 
-# An even seed uses Valkey's replication mode.
-SEEDS = [2, *(pytest.param(seed, marks=pytest.mark.e2e_full) for seed in (1, *range(3, 31)))]
+# An even seed uses Valkey's replication mode. Six seeds combine both modes with both lengths of the host name.
+SEEDS = [2, *(pytest.param(seed, marks=pytest.mark.e2e_full) for seed in (1, *range(3, 7)))]
 # PostgreSQL and PgBouncer do not run as root.
 USER = "nobody" if os.geteuid() == 0 else pwd.getpwuid(os.geteuid()).pw_name
 TOOLS = ("chrony", "keepalived", "pgbackrest", "prometheus-alertmanager")
