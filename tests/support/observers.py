@@ -169,12 +169,12 @@ class ActorReport:
 def attach_actors(lab: Lab, directory: Path, seed: int, seconds: int) -> Iterator[Callable[[], ActorReport]]:
     """Let Akka.NET actors persist events through the transaction pool for that many seconds. The seed is part of their IDs."""
     directory.mkdir()
-    pool, words = connection(lab, *POOL), ("akka", "load", "--mapping", "default")
-    with Application(pool, directory / "tables", *words, "--seed", "0", "--clients", "1", "--seconds", "1") as setup:
+    pool, words = connection(lab, *POOL), ("akka", "load", "--mapping", "default", "--clients", "2")
+    with Application(pool, directory / "tables", *words, "--seed", "0", "--seconds", "1") as setup:
         setup.result()
     _execute(lab, THROTTLE.format(table="journal", seconds=DELAY_SECONDS))
     with Application(pool, directory / "actors", *words, "--seed", str(seed), "--seconds", str(seconds)) as actors:
-        events = f"SELECT FROM journal WHERE starts_with(persistence_id, 'load-{seed}-') LIMIT 1"
+        events = f"SELECT 1 FROM journal WHERE starts_with(persistence_id, 'load-{seed}-') LIMIT 1"
         assert eventually(lambda: _execute(lab, events), bool, 120), "no actor has persisted an event"
         # On a busy machine, the first recoveries can time out while .NET compiles the client.
         startup = len((directory / "actors").read_text())
