@@ -3,7 +3,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import gc
 import os
 
@@ -18,25 +17,23 @@ LOOKUPS = ("holdfast.persistence._decide", "holdfast.persistence._reveal", "hold
 
 
 def install_hooks() -> None:
-    """Preload the collection's plugins, and later the reported connection plugins. Call this once, in the main process."""
+    """Prepare each fork of a worker. Call this once, in the main process."""
     main = os.getpid()
 
-    def load_connections() -> None:
-        if os.getpid() == main:
-            with contextlib.suppress(FileNotFoundError):
-                names = set(CONNECTIONS.read_text(encoding="utf-8").split())
-                CONNECTIONS.unlink()
-                for name in names:
-                    connection_loader.get(name, class_only=True)
+    def load_plugins() -> None:
+        if os.getpid() != main or not CONNECTIONS.exists():
+            return
+        connections = set(CONNECTIONS.read_text(encoding="utf-8").split())
+        CONNECTIONS.unlink()
+        for loader, names in ((connection_loader, connections), (action_loader, ACTIONS), (lookup_loader, LOOKUPS)):
+            for name in names:
+                loader.get(name, class_only=True)
 
-    for loader, names in ((action_loader, ACTIONS), (lookup_loader, LOOKUPS)):
-        for name in names:
-            loader.get(name, class_only=True)
     # A garbage collection in a worker would scan, and thereby copy, everything it has inherited (see gc.freeze in Python's documentation).
-    os.register_at_fork(before=load_connections, after_in_child=gc.freeze)
+    os.register_at_fork(before=load_plugins, after_in_child=gc.freeze)
 
 
 def report_connection(name: str) -> None:
-    """Ask the main process to load a connection plugin before it starts the next worker."""
+    """Ask the main process to load a connection plugin, and the collection's plugins, before it starts the next worker."""
     with CONNECTIONS.open("a", encoding="utf-8") as stream:
         print(name, file=stream)

@@ -12,11 +12,11 @@ from typing import Any
 
 from ..postgresql.reader import find_driver, one_line
 from ..postgresql.session import DATABASES, LOGIN, Session, connect
+from .targets import LONG_SECONDS
 
 Rows = list[dict[str, Any]]
 
 ROWS = 10
-LONG_SECONDS = 60
 _TEXT_LENGTH = 200
 _DEFAULTS = {name: option["default"] for name, option in LOGIN.items()}
 # "Lexical Structure" in the PostgreSQL manual. `rest` is a literal or comment that is truncated or nested, or has a backslash,

@@ -12,6 +12,8 @@ WHOLE = {"patroni": "postgresql", "routes": "postgresql", "etcd": "etcd", "valke
 # Additional queries for health checks.
 OWN_RULES = ("programs", "destinations", "clients", "member", "requirements")
 WHOLE_RULES = {"replication": "postgresql", "shards": "valkey", "trends": "monitoring"}
+# The age from which a transaction is reported.
+LONG_SECONDS = 60
 
 
 def questions(

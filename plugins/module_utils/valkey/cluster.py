@@ -14,7 +14,7 @@ from .forming import Forming
 from .migration import Member
 from .shape import State, States
 from .slots import Move
-from .topology import parse_info, parse_nodes, parse_server, parse_spaces, version_of
+from .topology import DATABASES_SETTING, parse_info, parse_nodes, parse_server, parse_spaces, version_of
 
 
 class Cluster:
@@ -37,7 +37,7 @@ class Cluster:
                     ("CLUSTER", "NODES"),
                     ("INFO",),
                     ("CONFIG", "GET", pace.SETTING),
-                    ("CONFIG", "GET", databases.SETTING),
+                    ("CONFIG", "GET", DATABASES_SETTING),
                 ]
                 for endpoint in self.endpoints
             }

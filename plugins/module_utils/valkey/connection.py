@@ -12,10 +12,10 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from functools import partial
-from typing import Any, NamedTuple
+from typing import Any
 
 from ..refusal import Refusal
-from .topology import endpoint_text
+from .topology import Endpoint
 
 library: Any = None
 LIBRARY_ERROR: str | None = None
@@ -37,16 +37,6 @@ MAX_CONNECTING = 16
 PIPELINE_CHUNK = 500
 # Documented in the holdfast.persistence.valkey.sentinel fragment.
 SENTINEL_ARGUMENTS = {"sentinel_port": {"type": "int", "default": 0}}
-
-
-class Endpoint(NamedTuple):
-    """A server's address and client port."""
-
-    address: str
-    port: int
-
-    def __str__(self) -> str:
-        return endpoint_text(self.address, self.port)
 
 
 class ValkeyError(Exception):

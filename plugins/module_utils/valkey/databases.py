@@ -12,8 +12,6 @@ from typing import Any
 
 from .connection import Command, checked
 
-SETTING = "cluster-databases"
-
 
 def limit(reply: Sequence[str]) -> int:
     """Return the number of databases from a CONFIG GET reply, or 1 if the server does not support the setting."""

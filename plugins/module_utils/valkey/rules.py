@@ -9,12 +9,12 @@ from dataclasses import dataclass
 
 from ..figures import quantity
 from ..findings import Finding, by_severity
-from . import databases, functions, ranges
+from . import functions, ranges
 from .connection import Endpoint
 from .placement import crowded, survivable
 from .replication import RUNBOOK, Group
 from .shape import Declared, State, States, names_of
-from .topology import FULL, Server, parse_spaces
+from .topology import DATABASES_SETTING, FULL, Server, parse_spaces
 
 WRITE_SETTINGS = ("min-replicas-to-write", "stop-writes-on-bgsave-error", "save")
 CONVERGE = "Run site.yml (or valkey_cluster) to reconcile the cluster."
@@ -268,8 +268,8 @@ class _Members(_Seen):
         for node, state in self.states.items():
             if state.databases < most:
                 yield Finding(
-                    "databases_differ", "warning", self._name(node), f"{databases.SETTING} is {state.databases}, but {most} on other nodes",
-                    "the same number of databases on all servers", f"Set {databases.SETTING} in valkey_settings, then run site.yml.",
+                    "databases_differ", "warning", self._name(node), f"{DATABASES_SETTING} is {state.databases}, but {most} on other nodes",
+                    "the same number of databases on all servers", f"Set {DATABASES_SETTING} in valkey_settings, then run site.yml.",
                 )  # fmt: skip
 
     def versions(self) -> Iterator[Finding]:

@@ -17,6 +17,8 @@ from ..refusal import Refusal
 from . import ranges
 from .ranges import Ranges
 
+# The number of databases in cluster mode (Valkey 9.0 and later).
+DATABASES_SETTING = "cluster-databases"
 MIGRATING = "migrating"
 IMPORTING = "importing"
 # The share of maxmemory at which a server is full. An eviction or a closed client can leave it just below its limit.
@@ -95,6 +97,16 @@ class Node:
     def endpoint(self) -> str:
         """The address:port, with an IPv6 address in brackets."""
         return endpoint_text(self.address or self.hostname, self.port)
+
+
+class Endpoint(NamedTuple):
+    """A server's address and client port."""
+
+    address: str
+    port: int
+
+    def __str__(self) -> str:
+        return endpoint_text(self.address, self.port)
 
 
 def endpoint_text(address: str, port: int) -> str:

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from ...module_utils.figures import size
-from ...module_utils.status.activity import LONG_SECONDS
+from ...module_utils.status.targets import LONG_SECONDS
 
 Row = Mapping[str, Any]
 

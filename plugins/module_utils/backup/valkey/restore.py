@@ -9,8 +9,9 @@ from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
 from ...refusal import Refusal
-from ...valkey import databases, ranges
+from ...valkey import ranges
 from ...valkey.ranges import SLOT_COUNT
+from ...valkey.topology import DATABASES_SETTING
 from ..manifest import Manifest
 from . import backup
 
@@ -89,12 +90,12 @@ def needed_databases(shards: Iterable[Shard], declared: Mapping[str, Any]) -> in
     This is determined by the highest non-empty database or, if the backup does not record it, by the source servers' configuration.
     declared is the content of backup.SERVERS_FILE.
     """
-    reported = [server["settings"].get(databases.SETTING, 1) for server in declared.get("servers", ())]
+    reported = [server["settings"].get(DATABASES_SETTING, 1) for server in declared.get("servers", ())]
     had = max(map(int, reported), default=1)
     return max((max(s.databases, default=0) + 1 if s.databases is not None else had for s in shards), default=1)
 
 
-def databases_problem(needed: int, targets: Mapping[str, int], setting: str = databases.SETTING) -> str:
+def databases_problem(needed: int, targets: Mapping[str, int], setting: str = DATABASES_SETTING) -> str:
     """Return an error if any server has too few databases, or an empty string. targets maps addresses to database counts."""
     small = [f"{where} has {setting} {number}" for where, number in sorted(targets.items()) if number < needed]
     return f"The backup needs {needed} databases, but {', '.join(small)}" if small else ""

@@ -19,7 +19,7 @@ from ...progress.note import Note
 from ...refusal import Refusal
 from ...valkey import databases
 from ...valkey.connection import Endpoint, Fleet, Options, ValkeyError
-from ...valkey.topology import Server, View, parse_info, parse_server, parse_spaces
+from ...valkey.topology import DATABASES_SETTING, Server, View, parse_info, parse_server, parse_spaces
 from .. import store
 from ..manifest import Manifest
 from . import backup, backup_take, restore, restore_source
@@ -134,7 +134,7 @@ class Target:
         with open(os.path.join(folder, backup.SERVERS_FILE), encoding="utf-8") as file:
             needed = restore.needed_databases(shards, json.load(file))
         where = {node.endpoint: Endpoint(node.address, node.port) for node in view.primaries}
-        setting = "databases" if self.fleet.options.sentinel_port else databases.SETTING
+        setting = "databases" if self.fleet.options.sentinel_port else DATABASES_SETTING
         reported = self.fleet.all(where.values(), "CONFIG", "GET", setting)
         limits = {name: databases.limit(reported[endpoint]) for name, endpoint in where.items()}
         problem = restore.databases_problem(needed, limits, setting)

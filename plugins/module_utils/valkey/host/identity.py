@@ -12,8 +12,7 @@ from dataclasses import dataclass
 
 from ...refusal import Refusal
 from .. import ranges
-from ..connection import Endpoint
-from ..topology import Node, View, endpoint_text, parse_nodes
+from ..topology import Endpoint, Node, View, endpoint_text, parse_nodes
 
 VARS = "vars currentEpoch "
 # Flags that are transient or specific to the reporting member.

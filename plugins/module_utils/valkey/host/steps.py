@@ -13,8 +13,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from ...refusal import Refusal
-from .. import databases
-from ..topology import FULL, parse_spaces
+from ..topology import DATABASES_SETTING, FULL, parse_spaces
 from .config import (
     MIGRATE,
     changed_users,
@@ -269,7 +268,7 @@ def _check_limits(port: int, changes: Mapping[str, str], server: Running) -> Non
 
 def _check_databases(desired: DesiredState, server: Running) -> None:
     """Reject a database count that excludes a non-empty database, because the server could not load its data after a restart."""
-    setting, default = (databases.SETTING, 1) if server.live.get("cluster-enabled") == "yes" else ("databases", 16)
+    setting, default = (DATABASES_SETTING, 1) if server.live.get("cluster-enabled") == "yes" else ("databases", 16)
     number, last = int(desired.settings.get(setting, default)), max(server.filled, default=0)
     if number <= last:
         raise Refusal(

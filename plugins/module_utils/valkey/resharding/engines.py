@@ -6,10 +6,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 
 from ...refusal import Refusal
-from .. import databases
 from ..migration import Context, Outcome, Progress
 from ..shape import State
 from ..slots import Move
+from ..topology import DATABASES_SETTING
 from .atomic import FIRST_VERSION, AtomicEngine
 from .keywise import KeywiseEngine
 
@@ -34,7 +34,7 @@ def check(moves: Sequence[Move], states: Mapping[str, State], names: Mapping[str
     several = {move.source for move in moves if states[move.source].databases > 1}
     if several:
         found = ", ".join(
-            sorted(f"{names.get(n, n)} has {databases.SETTING} set to {states[n].databases}" for n in several)
+            sorted(f"{names.get(n, n)} has {DATABASES_SETTING} set to {states[n].databases}" for n in several)
         )
         raise Refusal(
             f"Atomic migration requires a single database, but {found}. Writes to database 0 during the migration would be applied"
@@ -50,7 +50,7 @@ def check_databases(moves: Iterable[Move], states: Mapping[str, State], names: M
         if filled >= target.databases:
             raise Refusal(
                 f"{names.get(source.id, source.id)} has keys in database {filled}, but {names.get(target.id, target.id)} has"
-                f" {databases.SETTING} set to {target.databases}. Configure the same number of databases on all servers."
+                f" {DATABASES_SETTING} set to {target.databases}. Configure the same number of databases on all servers."
             )
 
 
