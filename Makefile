@@ -74,14 +74,14 @@ lint: bootstrap ## Check the code, the prose, the documentation site and the cha
 	ruff format --check
 	shellcheck --severity=warning --external-sources --source-path=SCRIPTDIR $(SHELL_FILES)
 	mypy
-	MYPYPATH=tests mypy --cache-dir=.mypy_cache/tests molecule/default tests/e2e tests/support
+	MYPYPATH=tests mypy molecule/default tests/e2e tests/support
 	antsibull-docs lint-collection-docs --plugin-docs --validate-collection-refs=self .
 	antsibull-changelog lint
 	python tools/prose.py
 	$(MKDOCS) build
 
 .lint-ansible:
-	ansible-lint --profile production --offline
+	python tools/lint_ansible.py --profile production --offline
 
 unit: bootstrap ## Run the unit tests
 	$(PYTEST) $(PARALLEL) tests/unit

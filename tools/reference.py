@@ -39,7 +39,7 @@ FRONT_MATTER = "---\nsearch:\n  boost: 0.3\n---\n"
 
 def load(path: Path) -> Any:
     """Parse a YAML file."""
-    return yaml.safe_load(path.read_text(encoding="utf-8"))
+    return yaml.load(path.read_text(encoding="utf-8"), yaml.CSafeLoader)
 
 
 def table(header: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
