@@ -3,16 +3,24 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import ExitStack
+from dataclasses import replace
+
 import pytest
+from support.docker_session import open_host
 from support.lab import Lab
 from support.plugin import LAB_NAME
 from testinfra.host import Host
 
 
 @pytest.fixture(scope="session")
-def lab() -> Lab:
-    """The running lab that HOLDFAST_LAB names."""
-    return Lab.load()
+def lab() -> Iterator[Lab]:
+    """The running lab that HOLDFAST_LAB names. No test here stops a container, so the shells can stay open."""
+    lab = Lab.load()
+    with ExitStack() as stack:
+        hosts = {name: stack.enter_context(open_host(host.backend.name)) for name, host in lab.all_hosts.items()}
+        yield replace(lab, all_hosts=hosts)
 
 
 @pytest.fixture(autouse=True)

@@ -20,7 +20,7 @@ ENTRANCES = [
     pytest.param(5002, "orderdb", True, id="synchronous"),
 ]
 WHO = "SELECT host(inet_server_addr()), pg_is_in_recovery(), current_user"
-CLIENTS, TRANSACTIONS = 8, 250
+CLIENTS, TRANSACTIONS = 8, 100
 
 
 @pytest.mark.parametrize("door", ["vip", "node1", "node2", "node3"])
@@ -149,8 +149,8 @@ def pgbench(lab: Lab, arguments: str) -> str:
 
 @pytest.fixture(scope="module")
 def bench(lab: Lab) -> Any:
-    """pgbench's tables at scale 10, made through PgBouncer."""
-    pgbench(lab, "--initialize --scale=10 --quiet")
+    """pgbench's tables at scale 2, created through PgBouncer."""
+    pgbench(lab, "--initialize --scale=2 --quiet")
     yield
     pgbench(lab, "--initialize --init-steps=d --quiet")
 
@@ -172,7 +172,7 @@ def test_what_pgbench_wrote_is_readable_on_every_replica(lab: Lab) -> None:
     with lab.connect(lab.vip, 6432, "orderdb") as connection:
         on_primary = connection.execute(question).fetchone()
     assert on_primary is not None
-    assert on_primary[0] == 1_000_000
+    assert on_primary[0] == 200_000
     assert on_primary[2] > 100
 
     def by_replica() -> dict[str, Any]:

@@ -11,6 +11,7 @@ import datetime
 import json
 import os
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -136,8 +137,8 @@ def key_of(host: Host, service: str) -> dict[str, str]:
 def verdicts(lab: Lab) -> dict[tuple[str, int, str], str]:
     """What happened to every client at every port of every host, knocking from another host of the lab."""
     certificate, key = lab.client_certificate
-    found: dict[tuple[str, int, str], str] = {}
-    for place, origin in zip(PLACES, [*PLACES[1:], PLACES[0]], strict=True):
+
+    def probe(place: str, origin: str) -> dict[Handshake, str]:
         asked = [(port, protocol, manner) for port, _name, protocol, _whom in DOORS for manner in MANNERS]
         certificates = {
             "application": {"certificate": certificate.read_text(), "key": key.read_text()},
@@ -146,9 +147,12 @@ def verdicts(lab: Lab) -> dict[tuple[str, int, str], str]:
         }
         knocks = [[lab.addresses[place], port, protocol, manner] for port, protocol, manner in asked]
         answers = ask(lab.hosts[origin], certificates, lab.certificate_authority.read_text(), knocks)
-        for (port, _protocol, manner), verdict in zip(asked, answers, strict=True):
-            found[place, port, manner] = verdict
-    return found
+        return dict(zip([(place, port, manner) for port, _protocol, manner in asked], answers, strict=True))
+
+    # A probe of the cluster bus waits for several seconds, so the hosts are probed concurrently.
+    with ThreadPoolExecutor(len(PLACES)) as pool:
+        results = pool.map(probe, PLACES, [*PLACES[1:], PLACES[0]])
+    return {handshake: verdict for result in results for handshake, verdict in result.items()}
 
 
 @pytest.mark.parametrize("place", PLACES)

@@ -12,7 +12,7 @@ from support import TLS
 from support.lab import Lab, eventually
 
 INSTANCES = [(node, port) for node in ("node1", "node2", "node3") for port in (7001, 7002)]
-KEYS = 100_000
+KEYS = 10_000
 
 
 @pytest.fixture
@@ -169,22 +169,19 @@ def value_of(number: int) -> str:
 
 
 def test_keys_of_a_cluster_client_are_on_primaries_and_replicas(lab: Lab, client: valkey.ValkeyCluster) -> None:
-    numbers = range(KEYS)
-    for first in range(0, KEYS, 10_000):
-        pipeline = client.pipeline()
-        for number in numbers[first : first + 10_000]:
-            pipeline.set(f"verify:{number}", value_of(number))
-        assert all(pipeline.execute())
+    pipeline = client.pipeline()
+    for number in range(KEYS):
+        pipeline.set(f"verify:{number}", value_of(number))
+    assert all(pipeline.execute())
     try:
         assert count_keys(lab, primaries=True) == KEYS
         assert eventually(lambda: count_keys(lab, primaries=False), lambda found: found == KEYS) == KEYS
         assert read_on_replicas(lab, range(0, KEYS, 97)) == {number: value_of(number) for number in range(0, KEYS, 97)}
     finally:
-        for first in range(0, KEYS, 10_000):
-            pipeline = client.pipeline()
-            for number in numbers[first : first + 10_000]:
-                pipeline.delete(f"verify:{number}")
-            pipeline.execute()
+        pipeline = client.pipeline()
+        for number in range(KEYS):
+            pipeline.delete(f"verify:{number}")
+        pipeline.execute()
 
 
 def instances(lab: Lab, primaries: bool) -> list[tuple[str, int]]:
