@@ -3,8 +3,10 @@
 
 from __future__ import annotations
 
+import base64
 import json
 import os
+import re
 import subprocess
 import sys
 import tempfile
@@ -13,6 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from ansible.parsing.dataloader import DataLoader
+from ansible.template import Templar, trust_as_template
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import definitions, variables
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import plan as planner
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.cluster import Facts
@@ -98,19 +101,33 @@ def play(
         )
 
 
+def find_template(template: str) -> Path:
+    """Return the path of a template that is named ROLE/FILE without .j2."""
+    role, _slash, name = template.partition("/")
+    return ROOT / f"roles/{role}/templates/{name}.j2"
+
+
 def render_into(directory: Path, templates: Sequence[str], host: str = "db1", **given: Any) -> Path:
-    """Write templates, each named ROLE/FILE without .j2, into a directory as a host would get them."""
+    """Write templates into a directory as a host would get them."""
     tasks = []
-    for role, _slash, name in (template.partition("/") for template in templates):
-        content = f"{{{{ lookup('ansible.builtin.template', '{ROOT}/roles/{role}/templates/{name}.j2') }}}}"
-        tasks.append({"ansible.builtin.copy": {"dest": str(directory / name), "content": content}})
+    for template in templates:
+        # Printing the content takes half as long as running the copy module.
+        content = f"lookup('ansible.builtin.template', '{find_template(template)}') | b64encode"
+        tasks.append({"ansible.builtin.debug": {"msg": f"<{{{{ {content} }}}}>"}})
     done = play(tasks, host, certificates="digest", **given)
     assert done.returncode == 0, done.stdout + done.stderr
+    for template, encoded in zip(templates, re.findall(r"<([\w+/=]*)>", done.stdout), strict=True):
+        (directory / template.partition("/")[2]).write_bytes(base64.b64decode(encoded))
     return directory
 
 
 def render(template: str, host: str = "db1", **given: Any) -> str:
     """Return one template as a host would get it."""
+    source = find_template(template).read_text(encoding="utf-8")
+    # Starting Ansible takes seconds, and only the collection's lookups require it.
+    if "lookup(" not in source:
+        scope = {"cluster_plan": plan(host, **given), "inventory_hostname": host, "certificates": "digest"}
+        return str(Templar(DataLoader(), scope).template(trust_as_template(source), escape_backslashes=False))
     with tempfile.TemporaryDirectory() as directory:
         render_into(Path(directory), [template], host, **given)
         return Path(directory, template.partition("/")[2]).read_text(encoding="utf-8")

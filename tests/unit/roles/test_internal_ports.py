@@ -9,7 +9,7 @@ import pytest
 from ansible_collections.holdfast.persistence.plugins.modules._host_probe import managed
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.cluster import Facts
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.machine import MARKERS
-from support.plans import plan, render_into
+from support.plans import plan, render
 
 HOSTS = ["db1", "db2", "cache1", "backup1"]
 BARE = Facts("trixie")
@@ -42,7 +42,8 @@ def test_explicit_setting_takes_precedence(facts: Facts, setting: str, closed: b
 @pytest.mark.parametrize(("firewall", "setting"), [(False, "closed"), (True, "closed"), (True, "open")])
 def test_next_run_detects_the_setting_from_the_rules(tmp_path: Path, firewall: bool, setting: str) -> None:
     (tmp_path / "holdfast").mkdir()
-    render_into(tmp_path / "holdfast", ["host/firewall.nft"], host_firewall=firewall, host_internal_ports=setting)
+    rules = render("host/firewall.nft", host_firewall=firewall, host_internal_ports=setting)
+    (tmp_path / "holdfast/firewall.nft").write_text(rules)
     assert managed(str(tmp_path), str(tmp_path), "/none")["closed_ports"] is (setting == "closed")
 
 
