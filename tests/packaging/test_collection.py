@@ -14,6 +14,7 @@ from pathlib import Path
 import pytest
 import yaml
 from support.checkout import copy_checkout, tracked_files
+from support.yaml_files import parse_yaml, read_yaml
 
 ROOT = Path(__file__).resolve().parents[2]
 BIN = Path(sys.executable).parent
@@ -124,15 +125,15 @@ def test_manifest_declares_version_license_and_bounded_dependencies(tarball: Pat
 
 
 def test_changelog_has_the_version_of_the_manifest() -> None:
-    version = yaml.safe_load((ROOT / "galaxy.yml").read_text())["version"]
-    assert version in yaml.safe_load((ROOT / "changelogs/changelog.yaml").read_text())["releases"]
+    version = read_yaml(ROOT / "galaxy.yml")["version"]
+    assert version in read_yaml(ROOT / "changelogs/changelog.yaml")["releases"]
     assert f'<a id="v{version.replace(".", "-")}"></a>' in (ROOT / "CHANGELOG.md").read_text()
 
 
 def released() -> dict[str, str]:
     """The release that the changelog names for each plugin and role, by `kind/name`."""
     found: dict[str, str] = {}
-    for version, release in yaml.safe_load((ROOT / "changelogs/changelog.yaml").read_text())["releases"].items():
+    for version, release in read_yaml(ROOT / "changelogs/changelog.yaml")["releases"].items():
         plugins = {"modules": release.get("modules", []), **release.get("plugins", {})}
         plugins["roles"] = release.get("objects", {}).get("role", [])
         found |= {f"{kind}/{plugin['name']}": version for kind, listed in plugins.items() for plugin in listed}
@@ -147,7 +148,7 @@ def said_versions() -> dict[str, str]:
             said = re.search(r"^version_added: *(\S+)$", path.read_text(), re.MULTILINE)
             found[f"{kind}/{path.stem}"] = said[1] if said else ""
     for path in (ROOT / "roles").glob("*/meta/argument_specs.yml"):
-        specification = yaml.safe_load(path.read_text())["argument_specs"]["main"]
+        specification = read_yaml(path)["argument_specs"]["main"]
         found[f"roles/{path.parts[-3]}"] = str(specification.get("version_added", ""))
     return found
 
@@ -170,7 +171,7 @@ def ordered(version: str) -> tuple[int, ...]:
 
 def test_execution_environments_get_what_the_controller_needs(installed: Path, elsewhere: Path) -> None:
     """ansible-builder reads the collection's requirements from it, and leaves ansible-core to the environment itself."""
-    found = yaml.safe_load(run("ansible-builder", "introspect", installed, cwd=elsewhere).split("---", 1)[1])
+    found = parse_yaml(run("ansible-builder", "introspect", installed, cwd=elsewhere).split("---", 1)[1])
     named = {re.split(r"[^\w-]", entry)[0] for entry in found["python"] if f"{NAMESPACE}.{NAME}" in entry}
     # The Kubernetes jobs run the Valkey modules inside the execution environment.
     assert named == {"cryptography", "valkey"}
@@ -178,7 +179,7 @@ def test_execution_environments_get_what_the_controller_needs(installed: Path, e
 
 
 def test_dependencies_are_those_in_use() -> None:
-    declared = set(yaml.safe_load((ROOT / "galaxy.yml").read_text())["dependencies"])
+    declared = set(read_yaml(ROOT / "galaxy.yml")["dependencies"])
     sources = [path for top in ("roles", "playbooks") for path in (ROOT / top).rglob("*.y*ml")]
     used = {
         match

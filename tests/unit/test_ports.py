@@ -6,9 +6,9 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-import yaml
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.cluster import PORTS
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.network import PORT_NAMES
+from support.yaml_files import read_yaml
 
 ROOT = Path(__file__).resolve().parents[2]
 COPY = "holdfast.persistence._postgresql_upgrade_copy"
@@ -28,7 +28,7 @@ def test_the_copy_of_an_upgrade_is_asked_at_its_port():
     plays = [
         play
         for path in [ROOT / "playbooks/upgrade_postgresql.yml", *ROOT.glob("playbooks/_upgrade_postgresql/*.yml")]
-        for play in yaml.safe_load(path.read_text())
+        for play in read_yaml(path)
     ]
     defaults = [found for play in plays if (found := play.get("module_defaults", {}).get(COPY))]
     assert {found.get("beside") for found in defaults} == {"{{ cluster_plan.ports.postgresql_copy }}"}

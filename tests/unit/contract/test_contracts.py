@@ -10,22 +10,19 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-import yaml
 from ansible_collections.holdfast.persistence.plugins.module_utils.refusal import Refusal
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.contract import model, names, usage, values
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight import typed
 from hypothesis import given
 from hypothesis import strategies as st
+from support.yaml_files import read_yaml
 
 ROOT = Path(__file__).resolve().parents[3]
 PLAYBOOKS = sorted((ROOT / "playbooks").glob("*.yml"))
 NAMES = [path.stem for path in PLAYBOOKS]
-CONTRACTS = {
-    path.stem: model.read(path.stem, yaml.safe_load(path.read_text()))
-    for path in (ROOT / "playbooks/specs").glob("*.yml")
-}
+CONTRACTS = {path.stem: model.read(path.stem, read_yaml(path)) for path in (ROOT / "playbooks/specs").glob("*.yml")}
 ROLES = {
-    path.parts[-3]: list(yaml.safe_load(path.read_text())["argument_specs"]["main"].get("options") or {})
+    path.parts[-3]: list(read_yaml(path)["argument_specs"]["main"].get("options") or {})
     for path in (ROOT / "roles").glob("*/meta/argument_specs.yml")
 }
 ALL_OPTIONS = [
@@ -37,7 +34,7 @@ ALL_OPTIONS = [
 
 def imported(path: Path) -> Iterator[Path]:
     """Yield every playbook that a playbook imports, and what those import."""
-    for entry in yaml.safe_load(path.read_text()):
+    for entry in read_yaml(path):
         if "ansible.builtin.import_playbook" in entry:
             inner = (path.parent / entry["ansible.builtin.import_playbook"]).resolve()
             yield inner
@@ -46,7 +43,7 @@ def imported(path: Path) -> Iterator[Path]:
 
 def plays(path: Path) -> list[dict[str, Any]]:
     """Return the plays that stand in a file itself."""
-    return [entry for entry in yaml.safe_load(path.read_text()) if "hosts" in entry]
+    return [entry for entry in read_yaml(path) if "hosts" in entry]
 
 
 def tags_in(path: Path) -> set[str]:
@@ -73,7 +70,7 @@ def test_every_playbook_has_a_contract() -> None:
 
 @pytest.mark.parametrize("path", PLAYBOOKS, ids=lambda path: path.stem)
 def test_a_playbook_begins_with_its_contract(path: Path) -> None:
-    first = yaml.safe_load(path.read_text())[0]
+    first = read_yaml(path)[0]
     assert first["ansible.builtin.import_playbook"] == "_common/contract.yml"
     assert first["vars"]["__playbook"] == path.stem
 
@@ -195,19 +192,23 @@ def test_its_own_variables_pass(playbook: str) -> None:
     assert refused(playbook, *known) == []
 
 
-# The search is slow, and most playbooks repeat it with the same arguments.
+# Most playbooks repeat the search with the same arguments.
 NEAREST = functools.cache(names.nearest)
 
 
+@pytest.mark.untraced
 @pytest.mark.parametrize("playbook", NAMES)
 def test_no_misspelling_of_any_variable_passes(playbook: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(names, "nearest", lambda name, known, cutoff: NEAREST(name, frozenset(known), cutoff))
     every = {name for contract in CONTRACTS.values() for name in contract.options}
     roles = {name for declared in ROLES.values() for name in declared}
-    own = {wrong for name in CONTRACTS[playbook].options for wrong in misspellings(name)}
-    others = {name.replace("_", letter, 1) for name in every for letter in ("", "-")}
-    for wrong in (own | others) - every - roles:
-        assert len(refused(playbook, wrong)) == 1, wrong
+    own = {wrong: name for name in CONTRACTS[playbook].options for wrong in misspellings(name)}
+    intended = {name.replace("_", letter, 1): name for name in every for letter in ("", "-")} | own
+    # Searching all names is slow. If the intended name is close enough, the full search finds a match too.
+    monkeypatch.setattr(
+        names, "nearest", lambda name, known, cutoff: NEAREST(name, frozenset({intended[name]} & known), cutoff)
+    )
+    given = intended.keys() - every - roles
+    assert {message.split()[2].rstrip(".") for message in refused(playbook, *given)} == given
 
 
 @pytest.mark.parametrize("playbook", NAMES)

@@ -6,11 +6,11 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-import yaml
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.access import without
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.contract import hosts, model
 from hypothesis import given
 from hypothesis import strategies as st
+from support.yaml_files import read_yaml
 
 ROOT = Path(__file__).resolve().parents[3]
 NODES = ["node1", "node2", "node3"]
@@ -22,8 +22,7 @@ GROUPS = {
     **dict.fromkeys(("etcd", "postgresql", "balancer", "valkey"), NODES),
 }
 POLICIES = {
-    path.stem: model.read(path.stem, yaml.safe_load(path.read_text())).hosts
-    for path in sorted(ROOT.glob("playbooks/specs/*.yml"))
+    path.stem: model.read(path.stem, read_yaml(path)).hosts for path in sorted(ROOT.glob("playbooks/specs/*.yml"))
 }
 READ_ONLY = {"check", "endpoints", "kubernetes", "preflight", "report", "status"}
 

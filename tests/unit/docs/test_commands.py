@@ -6,19 +6,16 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-import yaml
 from ansible_collections.holdfast.persistence.plugins.action._contract import as_text
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.contract import model, names, values
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import definitions
 from support import documented
+from support.yaml_files import read_yaml
 
 ROOT = Path(__file__).resolve().parents[3]
-CONTRACTS = {
-    path.stem: model.read(path.stem, yaml.safe_load(path.read_text()))
-    for path in (ROOT / "playbooks/specs").glob("*.yml")
-}
+CONTRACTS = {path.stem: model.read(path.stem, read_yaml(path)) for path in (ROOT / "playbooks/specs").glob("*.yml")}
 ROLES = {
-    path.parts[-3]: list(yaml.safe_load(path.read_text())["argument_specs"]["main"].get("options") or {})
+    path.parts[-3]: list(read_yaml(path)["argument_specs"]["main"].get("options") or {})
     for path in (ROOT / "roles").glob("*/meta/argument_specs.yml")
 }
 COMMANDS = documented.commands()

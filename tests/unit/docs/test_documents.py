@@ -9,11 +9,11 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-import yaml
 from ansible_collections.holdfast.persistence.plugins.module_utils.monitoring.rules import ELSEWHERE, RULES
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.validation import RULE_NAMES
 from support import rooms
 from support.faults.catalogue import TESTED
+from support.yaml_files import read_yaml
 
 ROOT = Path(__file__).resolve().parents[3]
 ROLES = sorted(path.parts[-3] for path in ROOT.glob("roles/*/meta/argument_specs.yml"))
@@ -72,7 +72,7 @@ def test_the_index_lists_every_playbook() -> None:
 
 
 def how_to_guides() -> list[str]:
-    navigation = yaml.safe_load((ROOT / "mkdocs.yml").read_text(encoding="utf-8"))["nav"]
+    navigation = read_yaml(ROOT / "mkdocs.yml")["nav"]
     (groups,) = (section["How-to guides"] for section in navigation if "How-to guides" in section)
     return [page for group in groups for pages in group.values() for page in pages if page not in HISTORICAL]
 
@@ -110,7 +110,7 @@ def is_room(path: Path) -> bool:
 
 def short_description(role: str) -> str:
     """Return how a role is described in one line."""
-    specs = yaml.safe_load((ROOT / "roles" / role / "meta/argument_specs.yml").read_text(encoding="utf-8"))
+    specs = read_yaml(ROOT / "roles" / role / "meta/argument_specs.yml")
     return str(specs["argument_specs"]["main"]["short_description"])
 
 
@@ -121,7 +121,7 @@ def test_every_runbook_is_in_its_index() -> None:
 
 
 def test_every_check_rule_is_specified_and_critical_ones_have_a_runbook() -> None:
-    components = yaml.safe_load((ROOT / "docs/check_rules.yml").read_text(encoding="utf-8"))
+    components = read_yaml(ROOT / "docs/check_rules.yml")
     severities = {name: rule[0] for component in components.values() for name, rule in component.items()}
     assert set(severities) == ELSEWHERE.union(*RULES.values())
     index = (ROOT / "docs/runbooks/index.md").read_text(encoding="utf-8")

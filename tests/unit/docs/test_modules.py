@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-import yaml
+from support.yaml_files import parse_yaml
 
 ROOT = Path(__file__).resolve().parents[3]
 PUBLIC = sorted((ROOT / "plugins/modules").glob("[!_]*.py"))
@@ -29,7 +29,7 @@ def documentation(path: Path, name: str) -> Any:
     """Return DOCUMENTATION, EXAMPLES or RETURN of a module, or a section of a fragment."""
     for node in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
         if isinstance(node, ast.Assign) and ast.unparse(node.targets[0]) == name:
-            return yaml.safe_load(ast.literal_eval(node.value))
+            return parse_yaml(ast.literal_eval(node.value))
     raise AssertionError(f"{path.name} has no {name}")
 
 

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-import yaml
+from support.yaml_files import read_yaml
 
 ROOT = Path(__file__).resolve().parents[3]
 PRONOUNS = re.compile(r"\b(it|its|they|them|themselves|itself|whom)\b", re.IGNORECASE)
@@ -41,7 +41,7 @@ def unclear(name: str) -> bool:
 
 @pytest.mark.parametrize("path", TASK_FILES, ids=lambda path: str(path.relative_to(ROOT)))
 def test_names_of_tasks_are_understood_alone(path: Path) -> None:
-    content = yaml.safe_load(path.read_text(encoding="utf-8"))
+    content = read_yaml(path)
     assert [name for name in names(content) if unclear(name)] == []
 
 

@@ -8,7 +8,6 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-import yaml
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.grammar import definitions, table
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.grammar.matching import (
     Entries,
@@ -19,16 +18,13 @@ from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.plan im
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from support.random_inventory import FRAGMENTS, list_places
+from support.yaml_files import read_yaml
 
 ROOT = Path(__file__).resolve().parents[3]
 
 
 def read_options(pattern: str) -> list[tuple[str, dict[str, Any]]]:
-    entries = (
-        one
-        for path in sorted(ROOT.glob(pattern))
-        for one in yaml.safe_load(path.read_text())["argument_specs"].values()
-    )
+    entries = (one for path in sorted(ROOT.glob(pattern)) for one in read_yaml(path)["argument_specs"].values())
     return [pair for entry in entries for pair in (entry.get("options") or {}).items()]
 
 

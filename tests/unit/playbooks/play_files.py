@@ -8,7 +8,7 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-import yaml
+from support.yaml_files import read_yaml
 
 ROOT = Path(__file__).resolve().parents[3]
 PLAYBOOKS = ROOT / "playbooks"
@@ -26,7 +26,7 @@ Play = dict[str, Any]
 @cache
 def content(path: Path) -> list[dict[str, Any]]:
     """Return the entries of a playbook or of a file of tasks."""
-    return yaml.safe_load(path.read_text(encoding="utf-8")) or []
+    return read_yaml(path) or []
 
 
 def playbook_files() -> list[Path]:

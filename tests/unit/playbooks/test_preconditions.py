@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-import yaml
+from support.yaml_files import read_yaml
 
 from .play_files import IMPORT_PLAYBOOK, PLAYBOOKS, Task, content, tasks_of
 
@@ -88,7 +88,7 @@ def test_preconditions_are_checked_before_a_member_is_disrupted(path: Path) -> N
 
 @pytest.mark.parametrize("name", EXPECTED)
 def test_dedicated_etcd_hosts_are_queried(name: str) -> None:
-    uses = yaml.safe_load((PLAYBOOKS / f"specs/{name}.yml").read_text(encoding="utf-8"))["hosts"]["uses"]
+    uses = read_yaml(PLAYBOOKS / f"specs/{name}.yml")["hosts"]["uses"]
     assert {"etcd", "all", "every host"} & set(uses)
     assert content(PLAYBOOKS / "_common/preconditions.yml")[0]["hosts"].startswith("etcd:postgresql")
 

@@ -9,11 +9,11 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-import yaml
 from support.plans import plan
+from support.yaml_files import parse_yaml, read_yaml
 
 ROOT = Path(__file__).resolve().parents[3]
-GROUPS = yaml.safe_load((ROOT / "meta/runtime.yml").read_text())["action_groups"]
+GROUPS = read_yaml(ROOT / "meta/runtime.yml")["action_groups"]
 CONNECTIONS = {group: plan()[group]["connection"] for group in ("etcd", "patroni", "valkey")}
 MODULES = sorted(path.stem for path in (ROOT / "plugins/modules").glob("*.py"))
 
@@ -25,7 +25,7 @@ def documentation(module: str) -> dict[str, Any]:
         for node in tree.body
         if isinstance(node, ast.Assign) and isinstance(node.targets[0], ast.Name)
     }
-    return yaml.safe_load(ast.literal_eval(values["DOCUMENTATION"]))
+    return parse_yaml(ast.literal_eval(values["DOCUMENTATION"]))
 
 
 def fragments(module: str) -> list[str]:
@@ -35,9 +35,10 @@ def fragments(module: str) -> list[str]:
 
 def options_of_fragment(name: str) -> dict[str, Any]:
     module = importlib.import_module(f"ansible_collections.holdfast.persistence.plugins.doc_fragments.{name}")
-    return yaml.safe_load(module.ModuleDocFragment.DOCUMENTATION)["options"]
+    return parse_yaml(module.ModuleDocFragment.DOCUMENTATION)["options"]
 
 
+@pytest.mark.untraced
 @pytest.mark.parametrize("group", GROUPS)
 def test_a_group_holds_the_modules_of_its_fragment(group: str) -> None:
     assert GROUPS[group] == [module for module in MODULES if f"holdfast.persistence.{group}" in fragments(module)]
@@ -66,9 +67,7 @@ def defaults(node: Any) -> list[tuple[str, dict[str, Any]]]:
 def used() -> list[tuple[str, Any]]:
     """Return the name of a group and its defaults, wherever playbooks and roles use one."""
     paths = [*ROOT.glob("roles/*/tasks/**/*.yml"), *ROOT.glob("playbooks/**/*.yml")]
-    found = [
-        pair for path in paths if "group/" in path.read_text() for pair in defaults(yaml.safe_load(path.read_text()))
-    ]
+    found = [pair for path in paths if "group/" in path.read_text() for pair in defaults(read_yaml(path))]
     return [(name.rpartition(".")[2], options) for name, options in found if name.startswith("group/")]
 
 
@@ -108,7 +107,7 @@ def test_no_task_repeats_the_connection_of_its_group() -> None:
     repeated = {
         f"{path.relative_to(ROOT)}: {name}: {', '.join(sorted(options))}"
         for path in paths
-        for task in tasks(yaml.safe_load(path.read_text()))
+        for task in tasks(read_yaml(path))
         for name, options in connection_options_of(task).items()
         if options
     }

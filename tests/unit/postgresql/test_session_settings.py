@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-import yaml
+from support.yaml_files import parse_yaml
 
 ROOT = Path(__file__).parents[3]
 SHIPPED = [
@@ -46,7 +46,9 @@ EXEMPT = {
 def opens_session(node: ast.AST) -> bool:
     if isinstance(node, ast.Constant):
         return bool(re.fullmatch(rf"(.*/)?({CLIENTS})", str(node.value)))
-    return isinstance(node, ast.Call) and bool(re.search(r"(driver|psycopg)\S*\.connect$", ast.unparse(node.func)))
+    if isinstance(node, ast.Call) and isinstance(node.func, ast.Attribute) and node.func.attr == "connect":
+        return bool(re.search(r"(driver|psycopg)\S*$", ast.unparse(node.func.value)))
+    return False
 
 
 def bypasses(source: str) -> Iterator[str]:
@@ -58,6 +60,7 @@ def bypasses(source: str) -> Iterator[str]:
                 yield function.name
 
 
+@pytest.mark.untraced
 def test_python_opens_sessions_with_the_shared_settings() -> None:
     found = {
         f"{path.relative_to(ROOT)}:{name}"
@@ -98,7 +101,7 @@ def mappings(node: Any) -> Iterator[dict[str, Any]]:
 def test_tasks_use_the_shared_settings() -> None:
     texts = {path: path.read_text() for path in SHIPPED if path.suffix == ".yml"}
     for path in (path for path, text in texts.items() if "community.postgresql." in text):
-        nodes = list(mappings(yaml.safe_load(texts[path])))
+        nodes = list(mappings(parse_yaml(texts[path])))
         defaults = {name: options for node in nodes for name, options in node.get("module_defaults", {}).items()}
         for name, options in (
             item for node in nodes for item in node.items() if item[0].startswith("community.postgresql.")

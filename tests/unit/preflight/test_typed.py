@@ -7,9 +7,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-import yaml
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight import typed
+from support.yaml_files import read_yaml
 
 ROOT = Path(__file__).resolve().parents[3]
 TEXTS: dict[str, tuple[str, Any]] = {
@@ -22,7 +22,7 @@ TEXTS: dict[str, tuple[str, Any]] = {
 OPTIONS = [
     pytest.param(name, option, id=name)
     for path in sorted((ROOT / "roles").glob("*/meta/argument_specs.yml"))
-    for name, option in (yaml.safe_load(path.read_text())["argument_specs"]["main"].get("options") or {}).items()
+    for name, option in (read_yaml(path)["argument_specs"]["main"].get("options") or {}).items()
     if option["type"] in TEXTS and not name.startswith("preflight_")
 ]
 

@@ -25,6 +25,7 @@ NAMING = {"register", "loop_var", "index_var"}
 _ENVIRONMENT = jinja2.Environment(extensions=["jinja2.ext.do", "jinja2.ext.loopcontrols"], autoescape=False)
 
 
+@cache
 def load(path: Path) -> Any:
     """Return the content of a YAML file; an empty or missing file is an empty mapping."""
     return (yaml.load(path.read_bytes(), yaml.CSafeLoader) or {}) if path.exists() else {}

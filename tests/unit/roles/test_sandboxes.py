@@ -4,13 +4,13 @@
 from __future__ import annotations
 
 import pytest
-import yaml
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import jobs
+from support.yaml_files import read_yaml
 
 from .role_files import ROOT
 
 SERVICE = "holdfast.persistence._service"
-SHARED = set(yaml.safe_load((ROOT / "roles/cluster/vars/main.yml").read_text())["cluster_sandbox"].splitlines())
+SHARED = set(read_yaml(ROOT / "roles/cluster/vars/main.yml")["cluster_sandbox"].splitlines())
 UNITS = {path.name: path.read_text(encoding="utf-8").splitlines() for path in ROOT.glob("roles/*/files/*.service")}
 UNITS["a backup job"] = list(jobs.SANDBOX)
 # What a unit needs of it all the same.
@@ -41,7 +41,7 @@ def test_sandbox_applies_the_shared_restrictions(unit: str) -> None:
 )
 def test_sandbox_change_does_not_interrupt_sessions_backups_or_the_vip(role: str, unit: str) -> None:
     """These services take their sandbox at their next start: a restart for it would be felt."""
-    tasks = yaml.safe_load((ROOT / f"roles/{role}/tasks/main.yml").read_text(encoding="utf-8"))
+    tasks = read_yaml(ROOT / f"roles/{role}/tasks/main.yml")
     (options,) = [one for one in tasks[0][SERVICE]["units"] if one["name"] == f"{unit}.service"]
     loaded = [*options.get("restart_on", []), *options["reload_on"]]
     assert not [path for path in loaded if path.endswith("sandbox.conf")]
