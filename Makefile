@@ -13,7 +13,7 @@ export PATH := $(CURDIR)/.venv/bin:$(PATH)
 # Tests start thousands of processes, and without bytecode each one would compile the collection again.
 unexport PYTHONDONTWRITEBYTECODE
 # docs/testing.md describes what this changes. The full suite and the benchmarks run with the defaults.
-lint unit test e2e: export HOLDFAST_LAB_LIGHT ?= 1
+lint unit coverage test e2e: export HOLDFAST_LAB_LIGHT ?= 1
 
 ANSIBLE_PLAYBOOK = ansible-playbook --inventory inventories/lab
 SHELL_FILES = $(shell grep --files-with-matches --extended-regexp '^\#!/bin/(ba)?sh|^\#!/usr/bin/env bash|^\# shellcheck shell' \
@@ -26,11 +26,12 @@ PARALLEL = --numprocesses=$(WORKERS) --dist=loadfile -o faulthandler_timeout=900
 # With MINUTES, `make e2e` leaves out the tests that do not fit. $(call DEADLINE,N) allows N seconds for each of those minutes.
 STARTED := $(shell date +%s)
 DEADLINE = $(if $(MINUTES),--deadline=$$(($(STARTED) + $(MINUTES) * $(1))) --base=$(BASE))
+COVERAGE = -p support.unit_coverage
 TEST_PACKAGES = . tools/lib.sh && install_packages zstd=zstd age=age rclone=rclone shellcheck=shellcheck ssh=openssh-client
 MKDOCS = PYTHONPATH=.link NO_MKDOCS_2_WARNING=1 mkdocs
 BENCHMARKS = $(basename $(notdir $(shell grep --files-with-matches '^if __name__' tests/bench/*.py)))
 
-.PHONY: help bootstrap lock lab lab-hosts lab-connection site status lab-down docs lint .lint-code .lint-ansible unit test e2e e2e-full record faults bench clean
+.PHONY: help bootstrap lock lab lab-hosts lab-connection site status lab-down docs lint .lint-code .lint-ansible unit coverage test e2e e2e-full record faults bench clean
 
 help: ## List the commands
 	@grep --extended-regexp '^[a-z0-9-]+:.*##' Makefile | sed --regexp-extended 's/:.*## /\t/' | expand --tabs=16
@@ -83,12 +84,15 @@ lint: bootstrap ## Check the code, the prose, the documentation site and the cha
 .lint-ansible:
 	python tools/lint_ansible.py --profile production --offline
 
-unit: bootstrap ## Run the unit tests
-	$(PYTEST) $(PARALLEL) tests/unit
+unit: bootstrap ## Run the unit tests and print their coverage
+	$(PYTEST) $(PARALLEL) $(COVERAGE) tests/unit
+
+coverage: bootstrap ## Measure unit test coverage and update docs/coverage.md
+	$(PYTEST) $(PARALLEL) $(COVERAGE) --publish-coverage tests/unit
 
 test: bootstrap ## Run lint, the unit, packaging and core module tests, and Molecule
 	@$(TEST_PACKAGES)
-	tools/stage 'Unit, packaging and core module tests' $(PYTEST) $(PARALLEL) --tier=test tests/packaging tests/module tests/unit
+	tools/stage 'Unit, packaging and core module tests' $(PYTEST) $(PARALLEL) $(COVERAGE) --tier=test tests/packaging tests/module tests/unit
 	@tools/stage 'Molecule and lint' tools/alongside 'make lint' tools/molecule
 
 e2e: bootstrap ## Run sanity, the other module tests, and the end-to-end tests of CI (MINUTES=N, BASE=COMMIT, SELECT=MARKERS, SEED=N)

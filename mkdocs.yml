@@ -158,5 +158,6 @@ nav:
   - Development:
       - development.md
       - testing.md
+      - coverage.md
       - faults.md
       - style.md

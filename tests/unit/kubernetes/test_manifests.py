@@ -47,6 +47,7 @@ def one(desired: Any, kind: str, name: str = "") -> dict[str, Any]:
     return found
 
 
+@pytest.mark.untraced
 @pytest.mark.parametrize("desired", VARIANTS)
 def test_core_kinds_fit_the_schema_of_kubernetes(desired: Any) -> None:
     core = [item for item in everything(desired) if "cnpg.io" not in item["apiVersion"]]

@@ -39,6 +39,7 @@ def finding(rule: str, severity: str = "critical", where: str = "somewhere") -> 
     return Finding(rule, severity, where, "found", "allowed", "Do it.")
 
 
+@pytest.mark.untraced
 def test_every_rule_is_evaluated_on_hosts_or_listed_as_an_exception() -> None:
     known = set().union(*rules.RULES.values())
     assert known | rules.ELSEWHERE == named() | MADE | set(REMEDIES)

@@ -26,9 +26,12 @@ def cluster(phase, **changes):
     return [Host("a", replace(state, phase=phase), 7, 1, primary=True), Host("b", state, 7, 1), Host("c", state, 7, 1)]
 
 
-def test_random_operations_match_the_model():
+@pytest.mark.parametrize(
+    "seeds", [range(50), pytest.param(range(50, 1000), marks=pytest.mark.untraced)], ids=["first", "remaining"]
+)
+def test_random_operations_match_the_model(seeds):
     seen = set()
-    for seed in range(1000):
+    for seed in seeds:
         seen.update(restore_model.run(Simulator(Random(seed)), seed, 12))
     assert seen == set(restore_model.OPERATIONS)
 

@@ -141,6 +141,7 @@ def test_what_a_program_imports_is_on_its_hosts(name: str) -> None:
         assert [package for package in packages if not PACKAGES[package] & there] == []
 
 
+@pytest.mark.untraced
 @pytest.mark.parametrize("name", SOURCES)
 def test_its_code_is_of_the_oldest_python_and_loaded_before_it_starts(name: str) -> None:
     for relative, text in collection.folder_of(name).items():

@@ -176,6 +176,7 @@ def test_more_replicas_drain_a_primary() -> None:
     assert set(placed.drained) == set(placed.follows)
 
 
+@pytest.mark.untraced
 def test_the_cost_of_a_placement_grows_no_faster_than_the_square_of_nodes() -> None:
     few, many = grid(31, 4, 4), grid(124, 4, 4)
     assert growth(lambda: placement.place(few, 1), lambda: placement.place(many, 1)) < 32

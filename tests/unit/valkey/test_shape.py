@@ -290,6 +290,7 @@ def grown(hosts: int) -> Planner:
     return Planner(world.declared, states, replicas=1)
 
 
+@pytest.mark.untraced
 def test_a_thousand_nodes_are_planned_and_the_cost_grows_no_faster_than_what_servers_say() -> None:
     """500 shards on 250 hosts grow by ten hosts. What n servers say of n nodes grows by the square of n."""
     assert growth(grown(50).plan, grown(100).plan) < 6
