@@ -12,7 +12,7 @@ import re
 from collections.abc import Sequence
 
 from ...refusal import Refusal
-from ..connection import Endpoint
+from ..topology import Endpoint
 
 # Files in the data directory: the Sentinel state, a marker that the server has run before, and a one-time override that accepts data loss.
 STATE, MEMBER, FORCE = "sentinel.conf", "member", "force-start"

@@ -13,9 +13,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from ...refusal import Refusal
-from ..connection import Endpoint
 from ..replication import Group
-from ..topology import Node, Server, View
+from ..topology import Endpoint, Node, Server, View
 from .identity import Reported, rebuilt
 
 RUNBOOK = "See docs/runbooks/valkey-instance.md."
