@@ -56,6 +56,9 @@ class ActionModule(RemoteAction):
             wanted = {name: secrets.reveal(queries[name]) for name in names if name in queries}
         except Refusal as error:
             raise AnsibleActionFail(str(error)) from None
+        if options["before"] and "host" in wanted:
+            # The preconditions need only the records of operations.
+            wanted["host"] = {"certificates": ""}
         # A member that is down or behind does not know everything that the primary's data needs.
         members = preconditions.select_results(gather_answers(task_vars, "__status"), "requirements") if first else {}
         if unverified := find_unverified(members, host):

@@ -23,6 +23,10 @@ def plan(cluster: Cluster, host: Host) -> Plan:
         "served": {"endpoints": tls.endpoints(host), "ca_cert": host.tls("ca.crt")},
         "programs": {"names": host.programs},
     }
+    # The tables of status.yml show neither of these.
+    if host.variables.get("__playbook") == "status" and host.variables["__options"]["status_format"] != "json":
+        queries["host"]["held"] = False
+        del queries["served"]
     if host.runs("balancer", "postgresql"):
         pools = {
             "users": patroni.user_passwords(host),
