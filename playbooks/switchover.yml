@@ -24,4 +24,3 @@
 
 - name: Perform the Valkey switchover
   ansible.builtin.import_playbook: _switchover/valkey.yml
-  when: __options.switchover_engine == 'valkey'

@@ -113,6 +113,10 @@
       run_once: true
       when: "'fail' in __switchover.steps"
 
+    - name: Leave the verification to the former leader
+      ansible.builtin.meta: end_host
+      when: "'verify' not in __switchover.steps"
+
     - name: Wait until all members are replicating from the new leader
       holdfast.persistence.patroni_cluster_info:
         wait: 10
@@ -126,22 +130,19 @@
       # Patroni rewinds a member whose timeline has diverged, which takes up to a minute.
       retries: 6
       delay: 0
-      when: "'verify' in __switchover.steps"
 
     - name: Stop suppressing the alerts for the primary
       holdfast.persistence._disruption:
         services: [primary, patroni.service]
         state: ended
-      when: __switchover_done is not skipped
 
     - name: Warn about a possible gap in the WAL archive
       ansible.builtin.debug:
         msg: >-
           WARNING: A backup host is down, so its WAL archive may be missing the old primary's last segments. When the host is back online, run backup.yml
           to take a new base backup for point-in-time recovery.
-      when: "'verify' in __switchover.steps and groups.backup | default([]) | intersect(cluster_plan.hosts_down) | length > 0"
+      when: groups.backup | default([]) | intersect(cluster_plan.hosts_down) | length > 0
 
     - name: Report the result
       ansible.builtin.debug:
         msg: "{{ __switchover.summary }}"
-      when: "'verify' in __switchover.steps"

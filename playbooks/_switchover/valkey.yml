@@ -8,6 +8,10 @@
   any_errors_fatal: true
   run_once: true
   tasks:
+    - name: Skip this play for a PostgreSQL switchover
+      ansible.builtin.meta: end_play
+      when: __options.switchover_engine != 'valkey'
+
     - name: Check that Valkey is in replication mode
       ansible.builtin.assert:
         that: cluster_plan.valkey.mode == 'replication'
