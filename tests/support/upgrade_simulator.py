@@ -20,6 +20,7 @@ from typing import Any
 
 import pytest
 import yaml
+from ansible_collections.holdfast.persistence.plugins.module_utils import polling
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.upgrade import (
     after,
     cutover,
@@ -414,7 +415,7 @@ class UpgradeSimulator:
         patch.setattr(os, "fsync", lambda _descriptor: None)
         for module in (upgrade_host, upgrade_server):
             patch.setattr(module, "run_program", machine.run_program)
-        for module in (cutover, upgrade_server, switching, copy_servers):
+        for module in (cutover, polling, switching):
             patch.setattr(module, "time", SimpleNamespace(monotonic=lambda: machine.now, sleep=machine.sleep))
         for module in (after, stopping, switching):
             patch.setattr(module, "ThreadPoolExecutor", lambda **_options: InlineExecutor())
