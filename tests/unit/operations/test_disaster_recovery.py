@@ -91,3 +91,13 @@ def test_rerun_reports_that_it_has_restored_nothing() -> None:
 
 def test_valkey_can_start_empty() -> None:
     assert decision(recovery_valkey=False)["steps"] == ["postgresql"]
+
+
+def test_unreadable_repository_is_rejected_even_if_another_has_a_backup() -> None:
+    previews = {
+        "db1": {"summary": "Found a backup."},
+        "backup1": {"problem": "Cannot read repository 2", "unreadable": True},
+    }
+    own = {"cluster_plan": {"name": "lab", "archiving": True}, "probe": {"recovery": {}}}
+    results = {host: {**own, "previewed": previews.get(host, {})} for host in GROUPS["all"]}
+    assert "backup1: Cannot read repository 2." in str(decide(Run(OPTIONS, GROUPS, results), "db1"))
