@@ -18,4 +18,4 @@ def poll(seconds: float, interval: float) -> Iterator[None]:
 
 def wait_until(condition: Callable[[], object], seconds: float, interval: float) -> bool:
     """Return whether the condition becomes true within `seconds`. It is evaluated at least once."""
-    return any(condition() for _ in poll(seconds, interval))
+    return any(condition() for _attempt in poll(seconds, interval))

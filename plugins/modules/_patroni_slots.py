@@ -207,7 +207,7 @@ class Member:
         quorum = replica.role == "quorum_standby"
         sql = STREAMING + (" AND sync_state = 'quorum'" if quorum else "")
         # PostgreSQL has no function that waits for a replica.
-        for _ in poll(self._params["wait"], 0.5):
+        for _attempt in poll(self._params["wait"], 0.5):
             if replica.tags.get("replicatefrom") or primary.inspect(sql, replica.name):
                 return
         raise Refusal(

@@ -82,7 +82,7 @@ def row(server: Mapping[str, Any], query: str, *parameters: str) -> Any:
 
 def wait_until(condition: Callable[[], object], seconds: float, problem: str) -> None:
     """Wait for a condition whose query may fail while a server restarts. Raises Refusal."""
-    for _ in poll(seconds, 0.2):
+    for _attempt in poll(seconds, 0.2):
         try:
             if condition():
                 return

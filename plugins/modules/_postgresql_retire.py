@@ -65,7 +65,7 @@ WHERE refclassid = 'pg_authid'::regclass AND refobjid = (SELECT oid FROM pg_auth
 def wait_until_locked(session: Session, users: list[str]) -> list[str]:
     """Wait until a replica has replayed the primary's change, and return the users that can still log in."""
     # PostgreSQL sends no notification of replay.
-    for _ in poll(REPLAY_SECONDS, 0.2):
+    for _attempt in poll(REPLAY_SECONDS, 0.2):
         if not (left := [row["rolname"] for row in session.inspect(ROLES, users) if row["rolcanlogin"]]):
             break
     return left

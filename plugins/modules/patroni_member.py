@@ -117,7 +117,7 @@ def inspect(client: Client) -> Member:
 
 def await_member(client: Client, accept: Callable[[Member], bool], seconds: float, wanted: str) -> Member:
     """Poll until the member's state satisfies `accept`, and return it. Raises Refusal on timeout. UntrustedError is not retried."""
-    for _ in poll(seconds, POLL_SECONDS):
+    for _attempt in poll(seconds, POLL_SECONDS):
         found = ""
         try:
             member = inspect(client)

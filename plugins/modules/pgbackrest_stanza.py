@@ -114,7 +114,7 @@ def pgbackrest(module: AnsibleModule, *arguments: str) -> tuple[int, str, str]:
 def change(module: AnsibleModule, command: str, *, wait: bool = True) -> tuple[int, str, str]:
     """Run a command that locks the stanza. An archive-push that is failing for lack of the stanza holds that lock briefly."""
     # pgBackRest does not wait for its lock.
-    for _ in poll(LOCK_SECONDS if wait else 0, 0.3):
+    for _attempt in poll(LOCK_SECONDS if wait else 0, 0.3):
         code, out, err = pgbackrest(module, "--log-level-console=warn", *reachable_only(), command)
         if not (code and BUSY in out + err):
             break

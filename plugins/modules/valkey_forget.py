@@ -170,7 +170,7 @@ def await_plan(
 
 def carry_out(fleet: Fleet, staying: Sequence[Endpoint], ids: Sequence[str], seconds: float) -> None:
     """Run CLUSTER FORGET on every member until none lists the IDs. Raises Refusal, ValkeyError."""
-    for _ in poll(seconds, POLL):
+    for _attempt in poll(seconds, POLL):
         replies = fleet.each({e: [("CLUSTER", "FORGET", identity) for identity in ids] for e in staying})
         for reply in (reply for found in replies.values() for reply in found):
             if not (isinstance(reply, ReplyError) and "Unknown node" in reply.problem):

@@ -19,7 +19,7 @@ def sleeps(monkeypatch: pytest.MonkeyPatch) -> list[float]:
 
 @pytest.mark.parametrize(("seconds", "expected"), [(0, [0]), (4, [0, 2, 4]), (5, [0, 2, 4, 6])])
 def test_attempts_cover_the_whole_timeout(seconds: float, expected: list[float], sleeps: list[float]) -> None:
-    assert [sum(sleeps) for _ in polling.poll(seconds, 2)] == expected
+    assert [sum(sleeps) for _attempt in polling.poll(seconds, 2)] == expected
     assert sum(sleeps) == expected[-1]
 
 

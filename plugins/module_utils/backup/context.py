@@ -125,7 +125,7 @@ def inspect(context: Context) -> Cluster:
 
 def wait_for_leader(context: Context, seconds: float) -> Cluster:
     """Wait for a healthy leader and return the cluster. Raises Refusal on timeout."""
-    for _ in poll(seconds, 1):
+    for _attempt in poll(seconds, 1):
         try:
             found = inspect(context)
             if any(member.is_leader and member.is_healthy for member in found.members):

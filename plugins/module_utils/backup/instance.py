@@ -208,7 +208,7 @@ def _start(folder: str, data_dir: str, bin_dir: str, timeout: float) -> None:
 
 def _wait(instance: Instance, promote: bool, timeout: float) -> None:
     """Wait until the server accepts queries and, with promote, has finished recovery. Raises Refusal with the end of its log."""
-    for _ in poll(timeout, 0.25):
+    for _attempt in poll(timeout, 0.25):
         try:
             if instance.query("SELECT pg_is_in_recovery()") == "f" or not promote:
                 return

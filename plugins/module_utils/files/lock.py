@@ -15,7 +15,7 @@ def locked(descriptor: int, seconds: float, *, shared: bool = False) -> bool:
     """Try to acquire a flock(2) lock within `seconds`, and return whether it succeeded. Raises OSError."""
     kind = fcntl.LOCK_SH if shared else fcntl.LOCK_EX
     # Poll, because flock(2) has no timeout.
-    for _ in poll(seconds, POLL_SECONDS):
+    for _attempt in poll(seconds, POLL_SECONDS):
         with contextlib.suppress(BlockingIOError):
             fcntl.flock(descriptor, kind | fcntl.LOCK_NB)
             return True

@@ -138,7 +138,7 @@ def carry_out(systemd: Systemd, plan: Plan, status: Status, no_block: bool, rest
 
 def wait_for_guard(module: AnsibleModule, name: str, guard: list[str], timeout: int) -> None:
     """Return once the command succeeds. Raises Refusal with its output if it does not within timeout seconds."""
-    for _ in poll(timeout, GUARD_PAUSE_SECONDS):
+    for _attempt in poll(timeout, GUARD_PAUSE_SECONDS):
         code, out, err = module.run_command(guard, environ_update={"LC_ALL": "C"})
         if code == 0:
             return

@@ -43,7 +43,7 @@ def problems(
     """
     endpoints = [Endpoint(**server) for server in servers]
     with ThreadPoolExecutor(max_workers=max(1, len(endpoints))) as workers:
-        for _ in poll(patience, PAUSE_SECONDS):
+        for _attempt in poll(patience, PAUSE_SECONDS):
             found = list(workers.map(lambda endpoint: inspect(endpoint, ca_cert, strangers), endpoints))
             if not any(found):
                 break

@@ -47,7 +47,7 @@ def patroni_at(config: Mapping[str, Any], url: str = "") -> Client:
 
 def is_leader(patroni: Client, wait: float) -> bool:
     """Return whether this member holds the leader lock or acquires it within `wait` seconds. Raises PatroniError."""
-    for _ in poll(wait, PAUSE_SECONDS):
+    for _attempt in poll(wait, PAUSE_SECONDS):
         try:
             patroni.get("/leader")
             return True

@@ -210,7 +210,7 @@ class Fencing:
 
     def _await_other(self, leader: fencing.Leader, keys: Keys) -> None:
         """Wait up to ELECTION_SECONDS for a new leader."""
-        for _ in poll(ELECTION_SECONDS, POLL_SECONDS):
+        for _attempt in poll(ELECTION_SECONDS, POLL_SECONDS):
             if patiently(lambda: self._leader(keys), REVOKE_SECONDS) not in (None, leader):
                 return
 

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import itertools
 import random
 import subprocess
@@ -148,6 +149,13 @@ def test_migration_resumes_after_being_killed_at_any_point(version: str, databas
 def test_slot_move_killed_before_any_command_resumes(monkeypatch: pytest.MonkeyPatch) -> None:
     """One slot moves key by key, back and forth. Each move is killed one command later than the last."""
     keys, send = {f"{{a}}{number}": str(number) for number in range(10)}, Client.send
+
+    def send_until(client: Client, commands: list[Any], limit: int, changes: list[Any]) -> None:
+        changes += [command for command in commands if {"SETSLOT", "MIGRATE"} & set(command)]
+        if len(changes) > limit:
+            raise KeyboardInterrupt
+        send(client, commands)
+
     with ValkeyServers("8.1", 3, settings=SETTINGS) as servers:
         run_module("valkey_cluster", desired(servers, [1, 1, 1]))
         with cluster_client(servers.ports[0], servers.login) as client:
@@ -159,14 +167,8 @@ def test_slot_move_killed_before_any_command_resumes(monkeypatch: pytest.MonkeyP
             arguments = {"host": "127.0.0.1", "port": target, **servers.login, "pins": [{"node": node, "slots": slot}]}
             params = ArgumentSpecValidator(valkey_slots.ARGUMENTS).validate(arguments).validated_parameters
 
-            def limited(client: Client, commands: list[Any], limit: int = limit, changes: list[Any] = changes) -> None:
-                changes += [command for command in commands if {"SETSLOT", "MIGRATE"} & set(command)]
-                if len(changes) > limit:
-                    raise KeyboardInterrupt
-                send(client, commands)
-
             with monkeypatch.context() as patch, contextlib.suppress(KeyboardInterrupt):
-                patch.setattr(Client, "send", limited)
+                patch.setattr(Client, "send", functools.partialmethod(send_until, limit=limit, changes=changes))
                 valkey_slots.run(SimpleNamespace(params=params, check_mode=False))
                 break
             run_module("valkey_slots", arguments)

@@ -98,7 +98,7 @@ class Source:
             return SourceClient(self._socket)
         self._prepare()
         process = self._start()
-        for _ in poll(START_SECONDS, POLL):
+        for _attempt in poll(START_SECONDS, POLL):
             with contextlib.suppress(ValkeyError):
                 return SourceClient(self._socket)
             if process.poll() is not None:
@@ -130,7 +130,7 @@ class Source:
 
     def wait(self, client: Client, seconds: float | None) -> bool:
         """Wait up to `seconds` for the file to load, and return whether it has loaded. Raises Refusal."""
-        for _ in poll(math.inf if seconds is None else seconds, POLL):
+        for _attempt in poll(math.inf if seconds is None else seconds, POLL):
             try:
                 info = parse_info(client.call("INFO", "persistence"))
             except ValkeyError as error:

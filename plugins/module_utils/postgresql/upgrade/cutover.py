@@ -52,7 +52,7 @@ def start(host: Host, config_file: str, *, lead: bool) -> None:
 def wait_until_leading(server: Server, seconds: float) -> None:
     """Wait until the server accepts writes. Raises Refusal."""
     # There is no notification for promotion, so poll.
-    for _ in poll(seconds, POLL_SECONDS):
+    for _attempt in poll(seconds, POLL_SECONDS):
         # The server refuses connections during startup.
         with contextlib.suppress(Refusal):
             if server.ask("SELECT pg_is_in_recovery()") == "f":

@@ -169,7 +169,7 @@ class Switch:
             for name, url in api_urls(keys_of(member, cutover.ETCD_SECONDS)).items()
             if name != member["name"] and url
         }
-        for _ in poll(MEMBER_SECONDS, POLL_SECONDS):
+        for _attempt in poll(MEMBER_SECONDS, POLL_SECONDS):
             if not (left := [name for name, url in urls.items() if _answers(url)]):
                 return
         raise Refusal(
