@@ -523,4 +523,6 @@ def test_rclone(host: Host) -> None:
     target = offsite.Target(Context({"cluster": host.plan["name"], "user": ""}), declared)
     assert target.rclone("listremotes").split() == ["base:", "store:"]
     obscured = target._environment["RCLONE_CONFIG_STORE_PASSWORD"]
-    assert target.rclone("reveal", f" {obscured}".strip()) == declared["crypt_password"] + "\n"
+    # The value is random, and may start with a hyphen.
+    revealed = subprocess.check_output(["rclone", "reveal", "--", obscured], encoding="utf-8")
+    assert revealed == declared["crypt_password"] + "\n"
