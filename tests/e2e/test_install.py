@@ -6,9 +6,15 @@ from __future__ import annotations
 import pytest
 from support import workload
 from support.lab import Lab
-from support.snapshots import BARE
+from support.snapshots import BARE, LabManager
 
 pytestmark = pytest.mark.nondestructive
+
+
+@pytest.fixture(autouse=True)
+def reset_hosts(lab_manager: LabManager) -> None:
+    """Start from the snapshot itself, because these tests would also notice the harmless traces of an earlier test."""
+    lab_manager.invalidate()
 
 
 @pytest.mark.e2e(seconds=50)

@@ -62,7 +62,9 @@ def test_database_is_replaced_only_on_request(lab: Lab, original: str) -> None:
     assert lab.sql(DESCRIBE, "shop") == original
     assert "public.scratch" in done.summary["warnings"][0]
     assert lab.sql(TEMPORARY_SUPERUSERS) == "0"
-    lab.sql("DROP DATABASE shop WITH (FORCE)")
+    # The restore keeps the replaced database under another name.
+    for name in lab.sql("SELECT datname FROM pg_database WHERE datname LIKE 'shop%'").splitlines():
+        lab.sql(f'DROP DATABASE "{name}" WITH (FORCE)')
 
 
 @pytest.mark.snapshot(POSTGRESQL)
