@@ -130,7 +130,8 @@ def is_unchanged() -> bool:
 def store_satisfied(host: str, results: Mapping[str, Mapping[str, Any]]) -> None:
     """Record the results of the requests that a host satisfies, by digest, in place of any earlier ones."""
     directory = SATISFIED / quote(host, safe="")
-    shutil.rmtree(directory, ignore_errors=True)
+    if directory.exists():
+        shutil.rmtree(directory)
     directory.mkdir(parents=True)
     for digest, result in results.items():
         (directory / quote(digest, safe="")).write_text(json.dumps(result), encoding="utf-8")
