@@ -15,11 +15,7 @@ module: _patroni_data_directory
 short_description: Verify that a PostgreSQL data directory belongs to the cluster
 author: The holdfast.persistence authors (@holdfast)
 description:
-  - Fails unless O(path) is missing, is empty, or belongs to the Patroni cluster O(cluster_name). Makes no changes unless
-    O(undo_bootstrap) is set.
-  - The check is skipped if Patroni is already running on this host and responds at O(url).
-  - Otherwise, the system identifier must match the one reported by O(peers). If no peer responds, the directory is accepted only if Patroni
-    previously used it for the cluster O(cluster_name).
+  - Fails unless O(path) is missing, is empty, or belongs to the Patroni cluster O(cluster_name).
 options:
   path:
     description: The data directory.
@@ -103,18 +99,24 @@ def _read_file(path: str, name: str) -> bytes:
         return b""
 
 
-def fetch_system_identifier(params: dict, urls: list[str]) -> str | None:
+def query_member(params: dict, url: str) -> dict | None:
+    """Return a member's response to GET /patroni, or None if it is down. Raises UntrustedCertificateError."""
+    try:
+        return create_client(params, url).get_allowing_503()
+    except UntrustedCertificateError:
+        raise
+    except PatroniError:
+        return None
+
+
+def fetch_system_identifier(params: dict) -> str | None:
     """Return the first system identifier reported by a member, or None.
 
     Raises PatroniError if a member belongs to a different cluster.
     """
-    for url in urls:
-        try:
-            state = create_client(params, url).get_allowing_503()
-        except UntrustedCertificateError:
-            raise
-        except PatroniError:
-            # Skip members that are down. If all are, the directory is validated from its own files.
+    for url in params["peers"]:
+        # If all members are down, the directory is validated from its own files.
+        if (state := query_member(params, url)) is None:
             continue
         scope = state.get("patroni", {}).get("scope")
         if scope != params["cluster_name"]:
@@ -162,14 +164,9 @@ def find_abandoned_bootstrap(params: dict) -> Keyspace | None:
     config = yaml_load(text)
     if (config.get("scope"), config.get("postgresql", {}).get("data_dir")) != (params["cluster_name"], params["path"]):
         return None
-    for url in params["peers"]:
-        try:
-            if create_client(params, url).get_allowing_503().get("state") != "stopped":
-                return None
-        except UntrustedCertificateError:
-            raise
-        except PatroniError:
-            continue
+    peers = (query_member(params, url) for url in params["peers"])
+    if any(peer is not None and peer.get("state") != "stopped" for peer in peers):
+        return None
     keys = connect_to_etcd_keyspace(config, 10)
     return keys if keys.get("initialize") == KeyEntry("") and not keys.get(LEADER) else None
 
@@ -213,14 +210,14 @@ def run(params: dict) -> dict[str, object]:
     if directory.is_empty or result["bootstrap_interrupted"]:
         # In check mode, a new host has no certificate with which to query the members.
         can_query = os.path.exists(params["client_cert"])
-        has_data = can_query and fetch_system_identifier(params, params["peers"]) is not None
+        has_data = can_query and fetch_system_identifier(params) is not None
         exists = (can_query and is_patroni_running(params)) or has_data
         return {**result, "state": "empty", "new_cluster": not exists, "has_data": has_data}
     if is_patroni_running(params):
         url = urlsplit(params["url"])
         own = TlsEndpoint("Patroni", url.hostname, url.port, params["client_cert"])
         return {**result, "state": "running", "stale_certificate": not is_serving_certificate(own, params["ca_cert"])}
-    system = fetch_system_identifier(params, params["peers"])
+    system = fetch_system_identifier(params)
     return {
         **result,
         "state": verify_cluster_identity(directory, params["cluster_name"], str(params["version"]), system),

@@ -12,9 +12,7 @@ module: _postgresql_lock_delay
 short_description: Hold advisory locks temporarily after a standby is promoted
 author: The holdfast.persistence authors (@holdfast)
 description:
-  - Applications such as the Marten daemon elect a leader using an advisory lock, which is lost when the primary changes. This module
-    briefly holds the lock on the new primary, so that the application's old leader has time to stop before a new one starts.
-  - Run this module as root on the standby that is about to be promoted. The server releases the locks automatically when the delay expires.
+  - Runs on the standby that is about to be promoted. The server releases the locks when the delay expires.
 options:
   locks:
     description: Advisory locks grouped by database, as returned by M(holdfast.persistence.patroni_switchover). Each lock is a list of one
@@ -37,8 +35,6 @@ options:
     description: PostgreSQL port.
     type: int
     default: 5432
-requirements:
-  - psycopg or psycopg2 on the host
 """
 
 EXAMPLES = r"""

@@ -14,7 +14,6 @@ author: The holdfast.persistence authors (@holdfast)
 description:
   - Validates names, units, ranges and choices against C(pg_settings) on the local server, and fails with a list of all problems.
     Without this check, Patroni might log and ignore an invalid setting, or PostgreSQL might fail to restart.
-  - Run this module on a PostgreSQL host as a system user that can log in as a superuser. It makes no changes.
 options:
   parameters:
     description: Setting names and values. Null values are skipped.

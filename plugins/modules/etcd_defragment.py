@@ -80,15 +80,9 @@ from typing import Any
 from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils.errors import OperationError
-from ..module_utils.etcd.client import (
-    EtcdClient,
-    EtcdError,
-    build_argument_spec,
-    parse_connection_options,
-    retry_transient_errors,
-)
-from ..module_utils.etcd.cluster import EtcdCluster, EtcdMember
-from ..module_utils.etcd.observe import read_cluster_state
+from ..module_utils.etcd.client import EtcdClient, EtcdError, build_argument_spec, parse_connection_options
+from ..module_utils.etcd.cluster import EtcdCluster
+from ..module_utils.etcd.observe import wait_for_cluster_state
 from ..module_utils.etcd.space import NOSPACE, MaintenanceStep, find_alarm_disarm_blocker, plan_space_reclamation
 
 # ErrGRPCCompacted in api/v3rpc/rpctypes/error.go. An earlier run already compacted this revision.
@@ -105,12 +99,6 @@ def compact_history(client: EtcdClient, cluster: EtcdCluster) -> None:
     except EtcdError as error:
         if COMPACTED not in error.message:
             raise
-
-
-def defragment_member(client: EtcdClient, member: EtcdMember) -> None:
-    """Rewrite one member's file without its free pages. Raises EtcdError."""
-    url = member.client_urls[0].rstrip("/")
-    client.send_to_member(url, "/v3/maintenance/defragment")
 
 
 def disarm_alarms(client: EtcdClient, cluster: EtcdCluster) -> None:
@@ -135,13 +123,13 @@ def run_maintenance_steps(
         if step.action == "compact":
             compact_history(client, cluster)
         elif step.member is not None:
-            defragment_member(client, step.member)
-    after = retry_transient_errors(lambda: read_cluster_state(client, has_user=True), ELECTION_SECONDS)
+            client.send_to_member(step.member.client_urls[0].rstrip("/"), "/v3/maintenance/defragment")
+    after = wait_for_cluster_state(client, has_user=True, seconds=ELECTION_SECONDS)
     if reason := find_alarm_disarm_blocker(after, quota):
         raise OperationError(reason)
     disarm_alarms(client, after)
     verify_etcd_writable(client)
-    return retry_transient_errors(lambda: read_cluster_state(client, has_user=True), ELECTION_SECONDS)
+    return wait_for_cluster_state(client, has_user=True, seconds=ELECTION_SECONDS)
 
 
 def get_database_sizes(cluster: EtcdCluster) -> dict[str, int]:
@@ -151,9 +139,8 @@ def get_database_sizes(cluster: EtcdCluster) -> dict[str, int]:
 
 def format_diff(cluster: EtcdCluster) -> str:
     """Format sizes and alarms for diff output."""
-    labels = {member.member_id: member.label for member in cluster.members}
     lines = [f"{name}: {size} bytes\n" for name, size in get_database_sizes(cluster).items()]
-    return "".join(lines + [f"alarm {a.kind} on {labels.get(a.member_id, a.member_id)}\n" for a in cluster.alarms])
+    return "".join(lines + [f"alarm {a.kind} on {cluster.get_member_label(a.member_id)}\n" for a in cluster.alarms])
 
 
 def run(module: AnsibleModule) -> dict[str, Any]:
@@ -162,22 +149,18 @@ def run(module: AnsibleModule) -> dict[str, Any]:
     quota = params["quota_mebibytes"] * 1024**2
     connection = parse_connection_options(params)
     client = EtcdClient(connection)
-    before = retry_transient_errors(lambda: read_cluster_state(client, has_user=True), ELECTION_SECONDS)
+    before = after = wait_for_cluster_state(client, has_user=True, seconds=ELECTION_SECONDS)
     steps = plan_space_reclamation(before, quota)
-    result = {"changed": bool(steps), "steps": [step.text for step in steps]}
-    if not steps or module.check_mode:
-        return {
-            **result,
-            "sizes": get_database_sizes(before),
-            "diff": {"before": format_diff(before), "after": format_diff(before)},
-        }
-    patient = EtcdClient(dataclasses.replace(connection, timeout=params["defragment_timeout"]))
-    patient.log_in()
-    after = run_maintenance_steps(patient, before, steps, quota)
-    if left := plan_space_reclamation(after, quota):
-        raise EtcdError(params["endpoints"][0], f"a change did not take effect: {left[0].text}. Rerun the playbook.")
+    if steps and not module.check_mode:
+        client = EtcdClient(dataclasses.replace(connection, timeout=params["defragment_timeout"]))
+        client.log_in()
+        after = run_maintenance_steps(client, before, steps, quota)
+        if left := plan_space_reclamation(after, quota):
+            problem = f"a change did not take effect: {left[0].text}. Rerun the playbook."
+            raise EtcdError(params["endpoints"][0], problem)
     return {
-        **result,
+        "changed": bool(steps),
+        "steps": [step.text for step in steps],
         "sizes": get_database_sizes(after),
         "diff": {"before": format_diff(before), "after": format_diff(after)},
     }

@@ -154,7 +154,7 @@ from ..module_utils.etcd.membership import (
     has_member_started,
     plan_membership_changes,
 )
-from ..module_utils.etcd.observe import read_cluster_state
+from ..module_utils.etcd.observe import wait_for_cluster_state
 from ..module_utils.host.polling import Deadline
 
 # From api/v3rpc/rpctypes/error.go. ErrGRPCMemberNotLearner occurs if an earlier request succeeded but its response was lost.
@@ -197,30 +197,18 @@ def apply_membership_change(
                 raise
 
 
-def format_members(cluster: EtcdCluster) -> str:
-    """Format the member list for diff output."""
-    return "".join(sorted(format_member_lines(cluster)))
-
-
-def format_expected_members(cluster: EtcdCluster, desired: DesiredMember, steps: tuple[MembershipChange, ...]) -> str:
-    """Format the member list expected after the steps, for diff output."""
-    lines = dict(zip((member.member_id for member in cluster.members), format_member_lines(cluster), strict=True))
+def format_members(cluster: EtcdCluster, desired: DesiredMember, steps: tuple[MembershipChange, ...] = ()) -> str:
+    """Format the member list for diff output, as it is expected to be after the steps."""
+    members = {one.member_id: (one.label, one.is_learner, ", ".join(one.peer_urls)) for one in cluster.members}
     learners = {member.member_id for member in cluster.members if member.is_learner}
     for step in steps:
         if step.action == "remove":
-            lines.pop(step.member_id)
+            del members[step.member_id]
         else:
-            learns = step.action == "add" or (step.action == "update" and step.member_id in learners)
-            lines[step.member_id] = f"{desired.name} ({'learner' if learns else 'voter'}) at {desired.peer_url}\n"
-    return "".join(sorted(lines.values()))
-
-
-def format_member_lines(cluster: EtcdCluster) -> list[str]:
-    """Return one line per member, in cluster order."""
-    return [
-        f"{member.label} ({'learner' if member.is_learner else 'voter'}) at {', '.join(member.peer_urls)}\n"
-        for member in cluster.members
-    ]
+            is_learner = step.action == "add" or (step.action == "update" and step.member_id in learners)
+            members[step.member_id] = (desired.name, is_learner, desired.peer_url)
+    lines = (f"{name} ({'learner' if learns else 'voter'}) at {urls}\n" for name, learns, urls in members.values())
+    return "".join(sorted(lines))
 
 
 def build_result(cluster: EtcdCluster, desired: DesiredMember, steps: tuple[MembershipChange, ...]) -> dict[str, Any]:
@@ -259,7 +247,7 @@ def give_up_leadership(module: AnsibleModule, cluster: EtcdCluster, desired: Des
 
 def run(module: AnsibleModule) -> dict[str, Any]:
     """Plan, apply and verify the changes, then return the module result. Raises EtcdError and OperationError."""
-    params = module.params
+    params, has_user = module.params, bool(module.params["username"])
     desired = DesiredMember(
         params["name"],
         params["peer_url"].rstrip("/"),
@@ -269,10 +257,7 @@ def run(module: AnsibleModule) -> dict[str, Any]:
     )
     try:
         client = EtcdClient(parse_connection_options(params))
-        before = retry_transient_errors(
-            lambda: read_cluster_state(client, bool(params["username"])),
-            0 if desired.state == "joined" else params["wait_timeout"],
-        )
+        before = wait_for_cluster_state(client, has_user, 0 if desired.state == "joined" else params["wait_timeout"])
     except UnreachableError:
         if desired.state != "joined":
             raise
@@ -281,18 +266,18 @@ def run(module: AnsibleModule) -> dict[str, Any]:
         return give_up_leadership(module, before, desired)
     steps = plan_membership_changes(before, desired)
     if not steps or module.check_mode:
-        diff = {"before": format_members(before), "after": format_expected_members(before, desired, steps)}
+        diff = {"before": format_members(before, desired), "after": format_members(before, desired, steps)}
         return {**build_result(before, desired, steps), "diff": diff}
     for step in steps:
         apply_membership_change(client, step, desired, params["wait_timeout"])
-    after = retry_transient_errors(lambda: read_cluster_state(client, bool(params["username"])), params["wait_timeout"])
+    after = wait_for_cluster_state(client, has_user, params["wait_timeout"])
     if left := plan_membership_changes(after, desired):
         raise EtcdError(
             params["endpoints"][0], f"the membership change did not take effect: {left[0].text}. Rerun the playbook."
         )
     return {
         **build_result(after, desired, steps),
-        "diff": {"before": format_members(before), "after": format_members(after)},
+        "diff": {"before": format_members(before, desired), "after": format_members(after, desired)},
     }
 
 

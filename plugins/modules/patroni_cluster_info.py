@@ -208,11 +208,10 @@ def check_cluster_expectations(
         if desired is None or isinstance(error, UntrustedCertificateError):
             raise
         return PatroniCluster(), (str(error),)
-    violations = preconditions.check_paused_or_scheduled(cluster) if desired and desired.preconditions else ()
-    return cluster, (
-        *list_unmet_expectations(cluster, desired),
-        *map(preconditions.describe_violation, violations),
-    ) if desired else ()
+    if desired is None:
+        return cluster, ()
+    violations = preconditions.check_paused_or_scheduled(cluster) if desired.preconditions else ()
+    return cluster, (*list_unmet_expectations(cluster, desired), *map(preconditions.describe_violation, violations))
 
 
 def wait_for_cluster(
@@ -293,8 +292,7 @@ def main() -> None:
         result = build_cluster_info(client, cluster, module.params)
     except (PatroniError, OperationError) as error:
         module.fail_json(msg=str(error), unmet=[])
-    standby = any(member["role"] == "standby_leader" for member in result["members"])
-    module.exit_json(changed=False, unmet=[], standby=standby, **result)
+    module.exit_json(changed=False, unmet=[], standby=cluster.is_standby, **result)
 
 
 if __name__ == "__main__":

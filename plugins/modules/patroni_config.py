@@ -130,13 +130,9 @@ from ..module_utils.postgresql.settings import validate_parameters
 
 def validate_pg_parameters(params: dict[str, Any], config: Mapping[str, Any]) -> None:
     """Validate PostgreSQL parameters against the running server. Raises AggregateError."""
-    if not params["login_unix_socket"]:
-        return
-    settings = read_setting_definitions(params)
+    settings = read_setting_definitions(params) if params["login_unix_socket"] else None
     parameters = (config.get("postgresql") or {}).get("parameters") or {}
-    if settings is None:
-        return
-    if found := tuple(validate_parameters(parameters, settings, params["extension_prefixes"])):
+    if settings and (found := tuple(validate_parameters(parameters, settings, params["extension_prefixes"]))):
         raise AggregateError(found)
 
 

@@ -96,6 +96,7 @@ seconds:
 import os
 import time
 from collections.abc import Callable
+from pathlib import Path
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
@@ -124,7 +125,7 @@ def fetch_member_status(client: PatroniClient) -> MemberStatus:
 def wait_for_member(
     client: PatroniClient, accept: Callable[[MemberStatus], bool], seconds: float, wanted: str
 ) -> MemberStatus:
-    """Poll until the member's state satisfies `accept`, and return it. Raises OperationError on timeout. UntrustedError is not retried."""
+    """Poll until the member's state satisfies `accept`, and return it. Raises OperationError on timeout."""
     for _attempt in poll(seconds, POLL_SECONDS):
         found = ""
         try:
@@ -143,19 +144,12 @@ def wait_for_member(
     )
 
 
-def restart_postgresql(client: PatroniClient, before: MemberStatus, params: dict[str, Any]) -> MemberStatus:
-    """Restart PostgreSQL. Raises OperationError and PatroniError."""
-    client.post("/restart", {}, params["wait"])
+def restart_or_reinitialize(client: PatroniClient, before: MemberStatus, params: dict[str, Any]) -> MemberStatus:
+    """Restart PostgreSQL or rebuild a replica, and wait for the new postmaster. Raises OperationError and PatroniError."""
+    path, body = ("/restart", {}) if params["state"] == "restarted" else ("/reinitialize", {"force": True})
+    client.post(path, body, params["wait"])
     return wait_for_member(
-        client, lambda member: member.is_healthy and member.started != before.started, params["wait"], "restarted"
-    )
-
-
-def reinitialize_replica(client: PatroniClient, before: MemberStatus, params: dict[str, Any]) -> MemberStatus:
-    """Reinitialize a replica. Raises OperationError and PatroniError."""
-    client.post("/reinitialize", {"force": True}, params["wait"])
-    return wait_for_member(
-        client, lambda member: member.is_healthy and member.started != before.started, params["wait"], "reinitialized"
+        client, lambda member: member.is_healthy and member.started != before.started, params["wait"], params["state"]
     )
 
 
@@ -177,7 +171,7 @@ def apply_tags(client: PatroniClient, _before: MemberStatus, params: dict[str, A
     found = os.stat(params["config_file"])
     replace_file(
         params["config_file"],
-        replace_tags(read_file(params["config_file"]), params["tags"]),
+        replace_tags(Path(params["config_file"]).read_text(encoding="utf-8"), params["tags"]),
         mode=found.st_mode & 0o7777,
         uid=found.st_uid,
         gid=found.st_gid,
@@ -185,12 +179,6 @@ def apply_tags(client: PatroniClient, _before: MemberStatus, params: dict[str, A
     client.post("/reload", {}, params["timeout"])
     wanted = drop_disabled_tags(params["tags"])
     return wait_for_member(client, lambda member: drop_disabled_tags(member.tags) == wanted, params["wait"], "tagged")
-
-
-def read_file(path: str) -> str:
-    """Return the content of a file."""
-    with open(path, encoding="utf-8") as stream:
-        return stream.read()
 
 
 def is_in_desired_state(client: PatroniClient, member: MemberStatus, params: dict[str, Any]) -> bool:
@@ -206,17 +194,16 @@ def is_in_desired_state(client: PatroniClient, member: MemberStatus, params: dic
         wanted = state == "paused"
         return bool(client.get("/config").get("pause", False)) == wanted and member.paused == wanted
     if state == "tagged":
-        text = read_file(params["config_file"])
-        return replace_tags(text, params["tags"]) == text and drop_disabled_tags(member.tags) == drop_disabled_tags(
-            params["tags"]
-        )
+        text = Path(params["config_file"]).read_text(encoding="utf-8")
+        is_loaded = drop_disabled_tags(member.tags) == drop_disabled_tags(params["tags"])
+        return is_loaded and replace_tags(text, params["tags"]) == text
     return False
 
 
 ACTIONS = {
-    "restarted": restart_postgresql,
+    "restarted": restart_or_reinitialize,
     "reloaded": reload_member,
-    "reinitialized": reinitialize_replica,
+    "reinitialized": restart_or_reinitialize,
     "paused": set_paused,
     "resumed": set_paused,
     "tagged": apply_tags,
@@ -225,14 +212,7 @@ ACTIONS = {
 
 def member_to_dict(member: MemberStatus) -> dict[str, Any]:
     """Return the member as a dict for the module result."""
-    return {
-        "name": member.name,
-        "state": member.state,
-        "role": member.role,
-        "started": member.started,
-        "paused": member.paused,
-        "tags": dict(member.tags),
-    }
+    return {key: getattr(member, key) for key in ("name", "state", "role", "started", "paused", "tags")}
 
 
 def run(module: AnsibleModule) -> dict[str, Any]:
@@ -260,11 +240,7 @@ def main() -> None:
     """Run the module."""
     module = AnsibleModule(
         argument_spec=build_argument_spec(
-            state={
-                "type": "str",
-                "choices": ["restarted", "reloaded", "reinitialized", "paused", "resumed", "tagged"],
-                "required": True,
-            },
+            state={"type": "str", "choices": list(ACTIONS), "required": True},
             pending={"type": "bool", "default": False},
             tags={"type": "dict", "default": {}},
             wait={"type": "float", "default": 60},

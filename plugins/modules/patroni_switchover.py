@@ -143,7 +143,7 @@ import contextlib
 import math
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
@@ -151,7 +151,7 @@ from ansible.module_utils.basic import AnsibleModule
 from ..module_utils.errors import AggregateError, OperationError
 from ..module_utils.host.polling import Deadline, poll, sleep
 from ..module_utils.patroni import ha_loop
-from ..module_utils.patroni.cluster import PatroniCluster, parse_cluster
+from ..module_utils.patroni.cluster import PatroniCluster, is_synchronous_mode_on, parse_cluster
 from ..module_utils.patroni.config import get_logical_slots
 from ..module_utils.patroni.connection import build_argument_spec, create_client
 from ..module_utils.patroni.rest import PatroniClient, PatroniError
@@ -162,7 +162,7 @@ from ..module_utils.patroni.switchover import (
     plan_switchover,
 )
 from ..module_utils.pgbouncer.hold import DEMOTION_SECONDS, is_running_primary
-from ..module_utils.pgbouncer.remote_pools import POOLS_OPTION, RemotePools, connect_remote_pools
+from ..module_utils.pgbouncer.remote_pools import POOLS_OPTION, connect_remote_pools
 from ..module_utils.postgresql import lock_delay
 from ..module_utils.postgresql import logical_slots as slots
 from ..module_utils.postgresql.client import SqlClient, SqlError
@@ -172,25 +172,6 @@ AWAIT_SECONDS = 0.5
 CHECKPOINTS = 3
 SHORT_SECONDS = 1.0
 RECONNECT_SECONDS = 1.0
-
-
-class ReplicaHaLoopTrigger(threading.Thread):
-    """Wakes the remaining replicas, so that commits on the new primary do not block until their next HA cycle."""
-
-    def __init__(
-        self, module: AnsibleModule, cluster: PatroniCluster, chosen: SwitchoverPlan, call: dict[str, Any]
-    ) -> None:
-        super().__init__(daemon=True)
-        self._clients = [
-            create_client(module.params, member.api_url.removesuffix("/patroni"))
-            for member in cluster.members
-            if member.name not in (chosen.leader, chosen.candidate) and member.api_url
-        ]
-        self._call = call
-
-    def run(self) -> None:
-        """Wake the replicas."""
-        ha_loop.trigger_ha_loops(self._clients, self._call)
 
 
 class SwitchoverRequest(threading.Thread):
@@ -218,11 +199,10 @@ class SwitchoverRequest(threading.Thread):
 
 def build_candidate_criteria(params: dict[str, Any], client: PatroniClient) -> CandidateCriteria:
     """Build the switchover requirements from the module options and cluster configuration. Raises PatroniError."""
-    mode = client.get("/config").get("synchronous_mode", False)
     return CandidateCriteria(
         candidate=params["candidate"],
         maximum_lag=params["maximum_lag"],
-        synchronous=str(mode).lower() not in ("false", "off", "no", "0", "none"),
+        synchronous=is_synchronous_mode_on(client.get("/config")),
         other_zone=params["other_zone"],
         zones=params["zones"],
         ineligible=params["ineligible"],
@@ -310,44 +290,34 @@ def has_leader_lock(client: PatroniClient) -> bool:
     return True
 
 
-def connect_to_pgbouncers(params: dict[str, Any]) -> RemotePools | None:
-    """Return connections to the pools to pause. Raises OperationError."""
-    desired = params["pools"]
-    if not desired:
-        return None
-    with add_cancellation_note():
-        return connect_remote_pools(desired, params["ca_cert"], params["client_cert"], params["timeout"])
-
-
-@contextlib.contextmanager
-def add_cancellation_note() -> Iterator[None]:
-    """Add to any OperationError from the block that the switchover was canceled and the pools are active."""
-    try:
-        yield
-    except OperationError as error:
-        raise OperationError(
-            f"The switchover was canceled, and the connection pools are not paused. {error}."
-        ) from error
-
-
 def switch_over_with_paused_pools(
-    module: AnsibleModule, client: PatroniClient, cluster: PatroniCluster, chosen: SwitchoverPlan
+    params: dict[str, Any], client: PatroniClient, cluster: PatroniCluster, chosen: SwitchoverPlan
 ) -> dict[str, Any]:
     """Pause any pools and switch over, resuming the pools on failure. Raises OperationError and PatroniError."""
     # These load certificates and query Patroni, which clients should not have to wait for.
     candidate = cluster.find_member(chosen.candidate)
-    new = create_client(module.params, candidate.api_url.removesuffix("/patroni") if candidate else "")
+    new = create_client(params, candidate.api_url.removesuffix("/patroni") if candidate else "")
     config = client.get("/config")
-    waker = ReplicaHaLoopTrigger(module, cluster, chosen, ha_loop.build_noop_patch(config))
+    replicas = [
+        create_client(params, member.api_url.removesuffix("/patroni"))
+        for member in cluster.replicas
+        if member.name != chosen.candidate and member.api_url
+    ]
+    # Otherwise, commits on the new primary would block until the next HA cycle of the remaining replicas.
+    patch = ha_loop.build_noop_patch(config)
+    waker = threading.Thread(target=ha_loop.trigger_ha_loops, args=(replicas, patch), daemon=True)
     if names := list(get_logical_slots(config)):
-        threading.Thread(target=disconnect_cdc_consumers, args=(module.params, names), daemon=True).start()
-    pools = connect_to_pgbouncers(module.params)
-    if pools is None:
-        return switch_over(client, new, chosen, waker, module.params["wait"])
-    with add_cancellation_note():
-        took = pools.pause(module.params["pools"]["pause_timeout"])
+        threading.Thread(target=disconnect_cdc_consumers, args=(params, names), daemon=True).start()
+    if not params["pools"]:
+        return switch_over(client, new, chosen, waker, params["wait"])
     try:
-        result = switch_over(client, new, chosen, waker, module.params["wait"])
+        pools = connect_remote_pools(params["pools"], params["ca_cert"], params["client_cert"], params["timeout"])
+        took = pools.pause(params["pools"]["pause_timeout"])
+    except OperationError as error:
+        problem = f"The switchover was canceled, and the connection pools are not paused. {error}."
+        raise OperationError(problem) from error
+    try:
+        result = switch_over(client, new, chosen, waker, params["wait"])
     except (OperationError, PatroniError):
         # Each host eventually resumes its own pools, so a failure here must not mask the switchover error.
         with contextlib.suppress(OperationError):
@@ -359,7 +329,7 @@ def switch_over_with_paused_pools(
 
 
 def switch_over(
-    client: PatroniClient, new: PatroniClient, chosen: SwitchoverPlan, waker: ReplicaHaLoopTrigger, wait: float
+    client: PatroniClient, new: PatroniClient, chosen: SwitchoverPlan, waker: threading.Thread, wait: float
 ) -> dict[str, Any]:
     """Request the switchover and wait until `new` accepts writes. Returns seconds and answer. Raises OperationError and PatroniError."""
     deadline = Deadline(wait)
@@ -420,7 +390,7 @@ def run(module: AnsibleModule) -> dict[str, Any]:
             result |= run_checkpoints(module.params["socket_dir"], module.params["port"], chosen.leader)
         return result
     if not module.check_mode:
-        result.update(switch_over_with_paused_pools(module, client, cluster, chosen))
+        result.update(switch_over_with_paused_pools(module.params, client, cluster, chosen))
     result["changed"] = True
     result["diff"] = {"before": f"leader {chosen.leader}\n", "after": f"leader {chosen.candidate}\n"}
     return result

@@ -217,7 +217,7 @@ from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils.errors import OperationError
 from ..module_utils.host.agents.layout import build_start_command, get_install_path
-from ..module_utils.host.files.content import create_directories
+from ..module_utils.host.files.content import create_directories, read_text
 from ..module_utils.host.polling import Deadline
 from ..module_utils.pgbouncer.hold import CONFIG, DIRECTORY, PAUSE_MARKER, REPORT
 from ..module_utils.pgbouncer.local_console import connect_console, is_paused, list_draining_processes
@@ -246,12 +246,7 @@ def run_console_command(params: dict[str, Any], statement: str) -> None:
 
 def read_pause_report() -> dict[str, Any]:
     """Return the latest hold report, or an empty dict if there is none."""
-    try:
-        with open(REPORT, encoding="utf-8") as stream:
-            found: dict[str, Any] = json.load(stream)
-    except FileNotFoundError:
-        return {}
-    return found
+    return dict(json.loads(read_text(REPORT) or "{}"))
 
 
 def is_pause_unit_running(module: AnsibleModule) -> bool:
@@ -262,15 +257,8 @@ def is_pause_unit_running(module: AnsibleModule) -> bool:
 
 def build_pause_unit_config(params: dict[str, Any], run: str) -> dict[str, Any]:
     """Build the configuration for the hold unit."""
-    follow = params["follow"] or {
-        "leader": "",
-        "candidate": "",
-        "members": {},
-        "ca_cert": "",
-        "client_cert": "",
-        "backend": "",
-        "haproxy_socket": "",
-    }
+    # Without a leader, the unit does not watch for a new primary.
+    follow = params["follow"] or {"leader": ""}
     arm = params["arm"] if params["state"] == "armed" else 0
     return {
         **follow,

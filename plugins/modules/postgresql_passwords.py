@@ -198,7 +198,7 @@ def find_changed_passwords(connection: Connection, requested: dict[str, str], ch
 
 
 def update_passwords(module: AnsibleModule) -> dict[str, object]:
-    """Change the passwords, refresh the pools and return the module result. Raises OperationError ."""
+    """Change the passwords, refresh the pools and return the module result. Raises OperationError."""
     params = module.params
     requested = {user["name"]: user["password"] for user in params["users"]}
     with connect_local(params) as connection:

@@ -204,7 +204,7 @@ def recycle_pool_connections(consoles: Mapping[str, Connection], databases: list
 
 
 def reconcile_defaults(module: AnsibleModule, connection: Connection) -> dict[str, Any]:
-    """Apply the defaults, commit or roll back, and return the module result. Raises OperationError ."""
+    """Apply the defaults, commit or roll back, and return the module result. Raises OperationError."""
     params = module.params
     desired = parse_declared_defaults(params["databases"], params["roles"])
     connection.execute("BEGIN")
@@ -223,25 +223,22 @@ def reconcile_defaults(module: AnsibleModule, connection: Connection) -> dict[st
             f"Nothing was changed because {', '.join(sorted(missing))} does not exist. Declare it in patroni_databases or patroni_users"
         )
     consoles = connect_to_pgbouncers(params["pools"]) if candidates and params["pools"] else {}
+    deferred = []
     for default in candidates:
-        if not missing.intersection(list_database_and_role(default)):
+        # In check mode, the database or role may not have been created yet.
+        if missing.intersection(list_database_and_role(default)):
+            deferred.append(f"{default.scope_label}: {default.name}")
+        else:
             apply_session_default(connection, default)
     after = parse_stored_defaults(connection.fetch_rows(QUERY))
     old, new = map_defaults_by_label(before), map_defaults_by_label(after)
     keys = sorted(key for key in {*old, *new} if old.get(key) != new.get(key))
-    connection.execute("COMMIT" if keys and not module.check_mode else "ROLLBACK")
-    # In check mode, the database or role may not have been created yet.
-    deferred = [
-        f"{default.scope_label}: {default.name}"
-        for default in candidates
-        if missing.intersection(list_database_and_role(default))
-    ]
+    commits = keys and not module.check_mode
+    connection.execute("COMMIT" if commits else "ROLLBACK")
     return {
         "changed": bool(keys or deferred),
         "changes": [f"{key} = {new[key]}" if key in new else f"{key} is reset" for key in keys] + deferred,
-        "renewed": recycle_pool_connections(consoles, find_affected_databases(before, after))
-        if keys and not module.check_mode
-        else [],
+        "renewed": recycle_pool_connections(consoles, find_affected_databases(before, after)) if commits else [],
         "diff": {
             "before": "".join(f"{key} = {old[key]}\n" for key in keys if key in old),
             "after": "".join(f"{key} = {new[key]}\n" for key in keys if key in new),

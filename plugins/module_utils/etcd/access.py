@@ -59,9 +59,8 @@ def build_prefix_permission(path: str, kind: str) -> Permission:
         raise ValueError(f"Unknown permission {kind!r}. Choose from {', '.join(PERMISSIONS)}.")
     if not path:
         raise ValueError("The permission prefix is empty and would match all keys. Specify a prefix.")
+    # The last byte cannot overflow, because UTF-8 never contains 0xFF.
     end = bytearray(path.encode())
-    while end and end[-1] == 0xFF:
-        end.pop()
     end[-1] += 1
     return Permission(encode_base64(path.encode()), encode_base64(bytes(end)), PERMISSIONS[kind])
 

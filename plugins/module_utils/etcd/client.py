@@ -13,7 +13,7 @@ import json
 import ssl
 import urllib.error
 import urllib.request
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from typing import TypeVar
 
@@ -33,6 +33,7 @@ TRANSIENT_ERRORS = (
     "context deadline exceeded",
     "transport is closing",
 )
+AUTHENTICATE = "/v3/auth/authenticate"
 AUTH_OFF = "etcdserver: authentication is not enabled"
 WRONG_PASSWORD = "etcdserver: authentication failed, invalid user ID or password"
 PAUSE_SECONDS = 0.5
@@ -116,10 +117,7 @@ class EtcdClient:
 
     def fetch_token(self, name: str, password: str) -> str:
         """Return a token for a user. Raises EtcdError with WRONG_PASSWORD or AUTH_OFF in its message."""
-        answer = self._send_to_any_endpoint(
-            "/v3/auth/authenticate", {"name": name, "password": password}, with_token=False
-        )
-        return answer["token"]
+        return self._send_to_any_endpoint(AUTHENTICATE, {"name": name, "password": password})["token"]
 
     def is_valid_password(self, name: str, password: str) -> bool:
         """Return whether the user's password is correct. Raises EtcdError on any other failure."""
@@ -134,16 +132,20 @@ class EtcdClient:
     def request(self, path: str, body: dict | None = None) -> dict:
         """Send a request to the first reachable member. Raises EtcdError."""
         try:
-            return self._send_to_any_endpoint(path, body or {}, with_token=True)
+            return self._send_to_any_endpoint(path, body)
         except EtcdError as error:
             if not any(message in error.message for message in EXPIRED_TOKEN_ERRORS):
                 raise
         self.log_in()
-        return self._send_to_any_endpoint(path, body or {}, with_token=True)
+        return self._send_to_any_endpoint(path, body)
 
     def send_to_member(self, endpoint: str, path: str, body: dict | None = None) -> dict:
         """Send a request to a specific member. Raises EtcdError."""
-        return self._send_request(endpoint, path, body or {}, with_token=True)
+        with (
+            translate_request_errors(endpoint),
+            self._open_response(endpoint, path, body or {}, self._connection.timeout) as response,
+        ):
+            return json.load(response)
 
     @contextlib.contextmanager
     def stream(self, path: str, body: dict, idle: float) -> Iterator[Iterator[dict]]:
@@ -153,32 +155,28 @@ class EtcdClient:
         """
         endpoint = self._last_endpoint or self._connection.endpoints[0]
         with translate_request_errors(endpoint):
-            response = self._open_response(endpoint, path, body, with_token=True, timeout=idle)
+            response = self._open_response(endpoint, path, body, idle)
         with response:
             yield parse_response_stream(response)
 
-    def _send_to_any_endpoint(self, path: str, body: dict, with_token: bool) -> dict:
-        def send(endpoint: str) -> dict:
-            answer = self._send_request(endpoint, path, body, with_token)
-            self._last_endpoint = endpoint
-            return answer
+    def _send_to_any_endpoint(self, path: str, body: dict | None) -> dict:
+        """Return the first response. Raises UnreachableError with all errors if there is none, and any other EtcdError at once."""
+        endpoints, failures = sorted(self._connection.endpoints, key=lambda each: each != self._last_endpoint), []
+        for endpoint in endpoints:
+            try:
+                answer = self.send_to_member(endpoint, path, body)
+            except UnreachableError as error:
+                failures.append(error)
+            else:
+                self._last_endpoint = endpoint
+                return answer
+        if len(failures) == 1:
+            raise failures[0]
+        raise UnreachableError(", ".join(endpoints), "; ".join(str(failure) for failure in failures))
 
-        return call_first_reachable(
-            sorted(self._connection.endpoints, key=lambda each: each != self._last_endpoint), send
-        )
-
-    def _send_request(self, endpoint: str, path: str, body: dict, with_token: bool) -> dict:
-        with (
-            translate_request_errors(endpoint),
-            self._open_response(endpoint, path, body, with_token, self._connection.timeout) as response,
-        ):
-            return json.load(response)
-
-    def _open_response(
-        self, endpoint: str, path: str, body: dict, with_token: bool, timeout: float
-    ) -> http.client.HTTPResponse:
+    def _open_response(self, endpoint: str, path: str, body: dict, timeout: float) -> http.client.HTTPResponse:
         headers = {"Content-Type": "application/json"}
-        if with_token and self._token:
+        if self._token and path != AUTHENTICATE:
             headers["Authorization"] = self._token
         request = urllib.request.Request(endpoint + path, json.dumps(body).encode(), headers, method="POST")
         return self._opener.open(request, timeout=timeout)
@@ -210,22 +208,6 @@ def parse_error_message(body: bytes, code: int) -> str:
         data = None
     message = (data.get("message") or data.get("error")) if isinstance(data, dict) else None
     return message if isinstance(message, str) else f"HTTP {code}: {body[:200].decode(errors='replace').strip()}"
-
-
-def call_first_reachable(endpoints: Sequence[str], send: Callable[[str], dict]) -> dict:
-    """Return the first response, skipping unreachable endpoints.
-
-    Raises UnreachableError with all errors if no endpoint responds. Any other EtcdError propagates immediately.
-    """
-    failures = []
-    for endpoint in endpoints:
-        try:
-            return send(endpoint)
-        except UnreachableError as error:
-            failures.append(error)
-    if len(failures) == 1:
-        raise failures[0]
-    raise UnreachableError(", ".join(endpoints), "; ".join(str(failure) for failure in failures))
 
 
 def retry_transient_errors(action: Callable[[], Result], seconds: float) -> Result:

@@ -88,6 +88,10 @@ class EtcdCluster:
         winner = votes.most_common(1)[0][0]
         return next((member for member in self.members if member.member_id == winner), None)
 
+    def get_member_label(self, member_id: str) -> str:
+        """Return the label of a member, or the ID itself if there is no such member."""
+        return next((member.label for member in self.members if member.member_id == member_id), member_id)
+
 
 def parse_members(response: Mapping) -> list[EtcdMember]:
     """Parse a /v3/cluster/member/list response."""
@@ -240,11 +244,10 @@ ALARM_REMEDIES = {
 
 
 def _check_alarms(cluster: EtcdCluster) -> Iterable[Finding]:
-    labels = {member.member_id: member.label for member in cluster.members}
     for alarm in cluster.alarms:
         remedy = ALARM_REMEDIES.get(alarm.kind, "See the etcd documentation for this alarm.")
         found = ALARM_MEANINGS.get(alarm.kind, alarm.kind)
-        yield Finding("etcd_alarm", "critical", labels.get(alarm.member_id, alarm.member_id), found, "none", remedy)
+        yield Finding("etcd_alarm", "critical", cluster.get_member_label(alarm.member_id), found, "none", remedy)
 
 
 def _check_lag_and_versions(cluster: EtcdCluster) -> Iterable[Finding]:
@@ -282,20 +285,6 @@ def cluster_to_dict(cluster: EtcdCluster) -> dict[str, object]:
         "quorum": cluster.quorum,
         "margin": cluster.failure_tolerance,
         "auth_enabled": cluster.auth_enabled,
-        "members": [_member_to_dict(member) for member in cluster.members],
-        "alarms": [_alarm_to_dict(alarm, cluster.members) for alarm in cluster.alarms],
+        "members": [asdict(member) for member in cluster.members],
+        "alarms": [{"member": cluster.get_member_label(one.member_id), "alarm": one.kind} for one in cluster.alarms],
     }
-
-
-def _member_to_dict(member: EtcdMember) -> dict[str, object]:
-    data = asdict(member)
-    return data | {
-        "peer_urls": list(member.peer_urls),
-        "client_urls": list(member.client_urls),
-        "status": asdict(member.status) | {"errors": list(member.status.errors)} if member.status else None,
-    }
-
-
-def _alarm_to_dict(alarm: Alarm, members: Sequence[EtcdMember]) -> dict[str, str]:
-    names = {member.member_id: member.label for member in members}
-    return {"member": names.get(alarm.member_id, alarm.member_id), "alarm": alarm.kind}

@@ -39,31 +39,22 @@ def parse_watch_event(event: Mapping[str, Any]) -> KeyEntry | None:
     return None if event.get("type") == "DELETE" else parse_key_entry(event["kv"])[1]
 
 
-def build_put_request(key: str, value: str, lease: str) -> dict[str, Any]:
-    """Build a put request body. lease may be empty."""
-    body = {"key": encode_base64(key.encode()), "value": encode_base64(value.encode())}
-    return {**body, "lease": lease} if lease else body
-
-
-def build_create_transaction(key: str, value: str, lease: str) -> dict[str, Any]:
-    """Build a transaction that writes the key only if it does not exist."""
-    return {
-        "compare": [
-            {"key": encode_base64(key.encode()), "target": "CREATE", "result": "EQUAL", "create_revision": "0"}
-        ],
-        "success": [{"request_put": build_put_request(key, value, lease)}],
-    }
-
-
 class Keyspace:
     """Keys under a prefix such as /service/NAME/. All methods can raise EtcdError."""
 
     def __init__(self, client: EtcdClient, root: str) -> None:
         self._client, self._root = client, root
 
+    def _select_key(self, name: str) -> dict[str, str]:
+        return {"key": encode_base64((self._root + name).encode())}
+
+    def _build_put_request(self, name: str, value: str, lease: str) -> dict[str, str]:
+        body = {**self._select_key(name), "value": encode_base64(value.encode())}
+        return {**body, "lease": lease} if lease else body
+
     def get(self, name: str) -> KeyEntry | None:
         """Return a key's entry, or None if the key does not exist."""
-        answer = self._client.request("/v3/kv/range", {"key": encode_base64((self._root + name).encode())})
+        answer = self._client.request("/v3/kv/range", self._select_key(name))
         return next((parse_key_entry(found)[1] for found in answer.get("kvs", [])), None)
 
     def list(self, name: str) -> dict[str, KeyEntry]:
@@ -79,7 +70,7 @@ class Keyspace:
 
         Iteration stops after `idle` seconds without a change. To resume, start a new watch and then read the key.
         """
-        body = {"create_request": {"key": encode_base64((self._root + name).encode())}}
+        body = {"create_request": self._select_key(name)}
         with self._client.stream("/v3/watch", body, idle) as results:
             # The first response confirms that the watch was created.
             if not next(results, {}).get("created"):
@@ -88,19 +79,17 @@ class Keyspace:
 
     def put(self, name: str, value: str, lease: str = "") -> None:
         """Write a key."""
-        self._client.request("/v3/kv/put", build_put_request(self._root + name, value, lease))
+        self._client.request("/v3/kv/put", self._build_put_request(name, value, lease))
 
     def create(self, name: str, value: str, lease: str = "") -> bool:
         """Create a key unless it exists, and return whether it was created."""
-        return bool(
-            self._client.request("/v3/kv/txn", build_create_transaction(self._root + name, value, lease)).get(
-                "succeeded"
-            )
-        )
+        is_absent = {**self._select_key(name), "target": "CREATE", "result": "EQUAL", "create_revision": "0"}
+        body = {"compare": [is_absent], "success": [{"request_put": self._build_put_request(name, value, lease)}]}
+        return bool(self._client.request("/v3/kv/txn", body).get("succeeded"))
 
     def delete(self, name: str) -> None:
         """Delete a key if it exists."""
-        self._client.request("/v3/kv/deleterange", {"key": encode_base64((self._root + name).encode())})
+        self._client.request("/v3/kv/deleterange", self._select_key(name))
 
     def clear(self) -> None:
         """Delete all keys."""

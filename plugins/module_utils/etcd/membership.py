@@ -8,7 +8,6 @@ tolerance.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from dataclasses import dataclass
 
 from ..errors import OperationError
@@ -44,21 +43,23 @@ class MembershipChange:
 def plan_membership_changes(cluster: EtcdCluster, desired: DesiredMember) -> tuple[MembershipChange, ...]:
     """Return the steps needed to reach the desired state. Raises OperationError."""
     member = find_member(cluster, desired)
-    if desired.state == "absent":
-        return _plan_member_removal(cluster, member, desired)
     if desired.state == "joined":
         return _plan_member_join(cluster, member, desired)
     if desired.state == "moved":
-        return _plan_peer_url_update(cluster, desired)
+        member = next((member for member in cluster.members if member.name == desired.name), None)
     if member is None:
+        if desired.state == "absent":
+            return ()
         raise OperationError(
             f"{desired.name} is not a member of the cluster ({_format_member_names(cluster)}). Run site.yml to add it first"
         )
-    return (
-        (MembershipChange("promote", member.member_id, f"promote {desired.name} to a voter"),)
-        if member.is_learner
-        else ()
-    )
+    if desired.state == "absent":
+        _require_safe_removal(cluster, member, desired.spare)
+        return (MembershipChange("remove", member.member_id, f"remove {member.label}"),)
+    if desired.state == "moved":
+        return _plan_peer_url_update(cluster, member, desired)
+    promotion = MembershipChange("promote", member.member_id, f"promote {desired.name} to a voter")
+    return (promotion,) if member.is_learner else ()
 
 
 def find_member(cluster: EtcdCluster, desired: DesiredMember) -> EtcdMember | None:
@@ -110,12 +111,9 @@ def _plan_member_join(
     return (MembershipChange("remove", member.member_id, f"remove {desired.name}, which lost its data"), add)
 
 
-def _plan_peer_url_update(cluster: EtcdCluster, desired: DesiredMember) -> tuple[MembershipChange, ...]:
-    member = next((member for member in cluster.members if member.name == desired.name), None)
-    if member is None:
-        raise OperationError(
-            f"{desired.name} is not a member of the cluster ({_format_member_names(cluster)}). Run site.yml to add it first"
-        )
+def _plan_peer_url_update(
+    cluster: EtcdCluster, member: EtcdMember, desired: DesiredMember
+) -> tuple[MembershipChange, ...]:
     if member.peer_urls == (desired.peer_url,):
         return ()
     for other in cluster.members:
@@ -123,42 +121,24 @@ def _plan_peer_url_update(cluster: EtcdCluster, desired: DesiredMember) -> tuple
             raise OperationError(
                 f"{desired.peer_url} is still the address of {other.label}. Move that member to an unused address first"
             )
-    return (
-        MembershipChange(
-            "update", member.member_id, f"move {desired.name} from {', '.join(member.peer_urls)} to {desired.peer_url}"
-        ),
-    )
-
-
-def _plan_member_removal(
-    cluster: EtcdCluster, member: EtcdMember | None, desired: DesiredMember
-) -> tuple[MembershipChange, ...]:
-    if member is None:
-        return ()
-    _require_safe_removal(cluster, member, desired.spare)
-    return (MembershipChange("remove", member.member_id, f"remove {member.label}"),)
+    text = f"move {desired.name} from {', '.join(member.peer_urls)} to {desired.peer_url}"
+    return (MembershipChange("update", member.member_id, text),)
 
 
 def _require_safe_removal(cluster: EtcdCluster, member: EtcdMember, spare: int) -> None:
-    for problem in find_removal_problems(cluster, member, spare):
-        raise OperationError(f"Cannot remove {member.label}: {problem}")
-
-
-def find_removal_problems(cluster: EtcdCluster, member: EtcdMember, spare: int) -> Iterator[str]:
-    """Yield the reasons why a member cannot be removed."""
     if member.is_learner:
         return
     left = [voter for voter in cluster.voters if voter != member]
     alive = [voter for voter in left if voter.status is not None]
     quorum = len(left) // 2 + 1
     if not left:
-        yield "it is the last voting member"
-    elif len(alive) < quorum + spare:
+        raise OperationError(f"Cannot remove {member.label}: it is the last voting member")
+    if len(alive) < quorum + spare:
         found = f"only {len(alive)} of {len(left)} remaining voting members would be healthy (quorum is {quorum})"
         wanted = f"tolerate losing {spare} more of its members" if spare else "keep quorum"
-        yield (
-            f"{found}, but the cluster must {wanted}. Add a member, recover the failed members, or replace this host "
-            "with replace_node.yml"
+        raise OperationError(
+            f"Cannot remove {member.label}: {found}, but the cluster must {wanted}",
+            "Add a member, recover the failed members, or replace this host with replace_node.yml",
         )
 
 

@@ -34,9 +34,7 @@ def check_cluster_health(params: dict[str, Any]) -> dict[str, Any]:
     """Return the findings and, if reachable, the cluster state. params must match ARGUMENTS."""
     try:
         client = EtcdClient(parse_connection_options(params))
-        cluster = retry_transient_errors(
-            lambda: read_cluster_state(client, bool(params["username"])), params["wait_timeout"]
-        )
+        cluster = wait_for_cluster_state(client, bool(params["username"]), params["wait_timeout"])
     except EtcdError as error:
         return {"findings": [build_unreachable_finding(error)]}
     findings = sort_by_severity(check_health(cluster, params["quota_mebibytes"] * 1024**2, params["declared_members"]))
@@ -64,6 +62,11 @@ def read_cluster_state(client: EtcdClient, has_user: bool) -> EtcdCluster:
         reported = tuple(pool.map(lambda member: fetch_member_status(client, member), members))
     alarms = parse_alarms(client.request("/v3/maintenance/alarm", {"action": "GET"})) if has_user else ()
     return EtcdCluster(tuple(sorted(reported, key=lambda member: member.label)), alarms, auth_enabled)
+
+
+def wait_for_cluster_state(client: EtcdClient, has_user: bool, seconds: float) -> EtcdCluster:
+    """Like read_cluster_state, but retry transient errors, such as an election, for `seconds`."""
+    return retry_transient_errors(lambda: read_cluster_state(client, has_user), seconds)
 
 
 def read_auth_state(

@@ -11,7 +11,7 @@ from typing import Any
 from ..errors import OperationError
 from ..etcd.client import ConnectionOptions, EtcdClient
 from ..etcd.keys import Keyspace
-from .cluster import PatroniCluster, parse_cluster
+from .cluster import PatroniCluster, is_synchronous_mode_on, parse_cluster
 from .rest import PatroniClient, PatroniError
 
 CONFIG = "/etc/patroni/config.yml"
@@ -55,11 +55,6 @@ def read_api_urls(keys: Keyspace) -> dict[str, str]:
     """Return each member's REST API URL. Raises EtcdError."""
     found = {name: json.loads(entry.value) for name, entry in keys.list(MEMBERS).items()}
     return {name: member.get("api_url", "").removesuffix("/patroni") for name, member in sorted(found.items())}
-
-
-def is_synchronous_mode_on(configuration: Mapping[str, Any]) -> bool:
-    """Return whether the dynamic configuration enables synchronous mode."""
-    return str(configuration.get("synchronous_mode", False)).lower() not in ("false", "off", "no", "0", "none")
 
 
 def fetch_cluster_view(config: Mapping[str, Any], urls: Iterable[str], timeout: float) -> MemberClusterView:

@@ -11,7 +11,7 @@ Sources: patroni/utils.py (cluster_as_json) and patroni/api.py in Patroni 3.0.2,
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import asdict, dataclass, field
 from typing import Any
 
 from ..errors import OperationError
@@ -61,8 +61,7 @@ class PatroniMember:
     @property
     def is_promotable(self) -> bool:
         """Whether the member's tags allow it to be promoted."""
-        excluded = str(self.tags.get("nofailover")).lower() in ("true", "yes", "on", "1")
-        return not excluded and str(self.tags.get("failover_priority")) != "0"
+        return not self.has_tag("nofailover") and str(self.tags.get("failover_priority")) != "0"
 
     @property
     def is_reporting_replica(self) -> bool:
@@ -74,23 +73,13 @@ class PatroniMember:
         """Whether the member is a running primary or is replicating. A standby leader counts as a replica."""
         return self.state in (LEADER_STATES if self.role == "leader" else REPLICA_STATES)
 
+    def has_tag(self, tag: str) -> bool:
+        """Return whether a Boolean tag is enabled."""
+        return str(self.tags.get(tag)).lower() in ("true", "yes", "on", "1")
+
     def as_dict(self) -> dict[str, Any]:
         """Return the member as a dict for module results."""
-        return {
-            "name": self.name,
-            "role": self.role,
-            "state": self.state,
-            "host": self.host,
-            "port": self.port,
-            "api_url": self.api_url,
-            "timeline": self.timeline,
-            "lag": self.lag,
-            "receive_lag": self.receive_lag,
-            "replay_lag": self.replay_lag,
-            "pending_restart": self.pending_restart,
-            "pending_restart_reason": dict(self.pending_restart_reason),
-            "tags": dict(self.tags),
-        }
+        return {name: value for name, value in asdict(self).items() if name != "scheduled_restart"}
 
 
 @dataclass(frozen=True)
@@ -160,6 +149,11 @@ def parse_cluster(data: Any) -> PatroniCluster:
     )
 
 
+def is_synchronous_mode_on(configuration: Mapping[str, Any]) -> bool:
+    """Return whether a GET /config response enables synchronous mode."""
+    return str(configuration.get("synchronous_mode", False)).lower() not in ("false", "off", "no", "0", "none")
+
+
 def _parse_member(data: Any) -> PatroniMember:
     if not isinstance(data, Mapping) or not {"name", "role", "state"} <= data.keys():
         raise build_bad_response_error("/cluster", data)
@@ -190,13 +184,10 @@ def parse_promotion_history(data: Any) -> tuple[PromotionHistoryEntry, ...]:
     """Parse a GET /history response into promotions, oldest first. Raises OperationError."""
     if not isinstance(data, Sequence) or isinstance(data, str):
         raise build_bad_response_error("/history", data)
-    return tuple(_parse_history_entry(line) for line in data)
-
-
-def _parse_history_entry(line: Any) -> PromotionHistoryEntry:
-    if not isinstance(line, Sequence) or isinstance(line, str) or not 2 <= len(line) <= 5:
-        raise build_bad_response_error("/history", line)
-    return PromotionHistoryEntry(*line)
+    for line in data:
+        if not isinstance(line, Sequence) or isinstance(line, str) or not 2 <= len(line) <= 5:
+            raise build_bad_response_error("/history", line)
+    return tuple(PromotionHistoryEntry(*line) for line in data)
 
 
 @dataclass(frozen=True)

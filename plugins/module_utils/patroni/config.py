@@ -102,9 +102,7 @@ def preserve_upgrade_settings(current: Mapping[str, Any], desired: Mapping[str, 
     if is_upgrade_ending or UPGRADE_SLOTS not in (current.get("ignore_slots") or []):
         return desired
     others = [slot for slot in desired.get("ignore_slots") or [] if slot != UPGRADE_SLOTS]
-    postgresql = desired.get("postgresql") or {}
-    parameters = {**(postgresql.get("parameters") or {}), "wal_level": "logical"}
-    return {**desired, "ignore_slots": [*others, UPGRADE_SLOTS], "postgresql": {**postgresql, "parameters": parameters}}
+    return {**_set_logical_wal_level(desired), "ignore_slots": [*others, UPGRADE_SLOTS]}
 
 
 def get_logical_slots(config: Mapping[str, Any]) -> dict[str, Any]:
@@ -117,10 +115,13 @@ def preserve_logical_slots(current: Mapping[str, Any], desired: Mapping[str, Any
     """Return a desired state that keeps each logical slot unless it is null, and the wal_level that PostgreSQL needs to start with it."""
     if desired.get("slots", {}) is None or not get_logical_slots(current):
         return desired
-    slots = {**get_logical_slots(current), **desired.get("slots", {})}
-    postgresql = desired.get("postgresql") or {}
+    return {**_set_logical_wal_level(desired), "slots": {**get_logical_slots(current), **desired.get("slots", {})}}
+
+
+def _set_logical_wal_level(config: Mapping[str, Any]) -> Mapping[str, Any]:
+    postgresql = config.get("postgresql") or {}
     parameters = {**(postgresql.get("parameters") or {}), "wal_level": "logical"}
-    return {**desired, "slots": slots, "postgresql": {**postgresql, "parameters": parameters}}
+    return {**config, "postgresql": {**postgresql, "parameters": parameters}}
 
 
 def compute_patch(current: Mapping[str, Any], desired: Mapping[str, Any], *, purge: bool = False) -> dict[str, Any]:

@@ -11,7 +11,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from .cluster import PatroniCluster
-from .switchover import CandidateCriteria, explain_ineligibility
+from .switchover import CandidateCriteria, find_failover_blocker
 
 # Prefixes in Patroni's etcd keyspace: one fencing vote per member, and one fencing token per etcd lease.
 VOTES = "fencing/silent/"
@@ -67,16 +67,9 @@ def find_fencing_blocker(
     voters = {voter for voter, lease in votes.items() if lease == leader.lease} & others
     if 2 * len(voters) <= len(others):
         return f"only {len(voters)} of {len(others)} other members report {leader.name} as unreachable, but a majority is required"
-    old = cluster.leader
-    reasons = {
-        member.name: explain_ineligibility(member, old, CandidateCriteria(synchronous=synchronous))
-        for member in cluster.replicas
-        # A replica that has not voted may be down too, so it cannot be relied on to take over.
-        if member.name in voters
-    }
-    if any(not reason for reason in reasons.values()):
-        return ""
-    return "no member can take over: " + "; ".join(f"{other} {reason}" for other, reason in sorted(reasons.items()))
+    # A replica that has not voted may be down too, so it cannot be relied on to take over.
+    candidates = [member for member in cluster.replicas if member.name in voters]
+    return find_failover_blocker(candidates, cluster.leader, CandidateCriteria(synchronous=synchronous))
 
 
 def find_lock_release_blocker(

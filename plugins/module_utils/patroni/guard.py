@@ -11,7 +11,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from .cluster import PatroniCluster
-from .switchover import CandidateCriteria, explain_ineligibility
+from .switchover import CandidateCriteria, find_failover_blocker
 
 # The window for counting step-downs and the cap on the rejoin backoff, in seconds.
 HOUR = 3600.0
@@ -94,16 +94,8 @@ def find_step_down_blocker(
         return f"this host is not the leader (current leader: {leader.name if leader else 'none'})"
     if cluster.paused:
         return "Patroni is paused (maintenance mode)"
-    desired = CandidateCriteria(synchronous=synchronous)
-    reasons = {
-        member.name: "is also unhealthy" if member.name in unhealthy else explain_ineligibility(member, leader, desired)
-        for member in cluster.replicas
-    }
-    if any(not reason for reason in reasons.values()):
-        return ""
-    return "no member can take over: " + (
-        "; ".join(f"{other} {reason}" for other, reason in sorted(reasons.items())) or "there is no replica"
-    )
+    criteria = CandidateCriteria(synchronous=synchronous, ineligible=dict.fromkeys(unhealthy, "is also unhealthy"))
+    return find_failover_blocker(cluster.replicas, leader, criteria)
 
 
 def record_step_down(state: HealthGuardState, now: float) -> HealthGuardState:

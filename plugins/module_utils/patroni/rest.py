@@ -48,7 +48,7 @@ class PatroniClient:
     ca_cert, client_cert: PEM file paths. client_cert contains both the key and the certificate.
     timeout: request timeout in seconds.
     login: credentials from get_api_credentials(), used for write requests.
-    patience: seconds to keep retrying after a conflict, or while the member reloads its password or certificate.
+    retry_seconds: seconds to keep retrying after a conflict, or while the member reloads its password or certificate.
     """
 
     def __init__(
@@ -74,22 +74,22 @@ class PatroniClient:
 
     def get(self, path: str) -> Any:
         """Send a GET request and return the JSON response. Raises PatroniError on an HTTP or connection error."""
-        return self._request_json("GET", path, None, frozenset())
+        return self._request_json("GET", path)
 
     def get_allowing_503(self, path: str = "/patroni") -> Any:
         """Like get(), but also accept status 503, which Patroni returns while PostgreSQL is down."""
-        return self._request_json("GET", path, None, frozenset({503}))
+        return self._request_json("GET", path, accepts_503=True)
 
     def patch(self, path: str, body: Any) -> Any:
         """Send a PATCH request and return the JSON response. Raises PatroniError."""
-        return self._request_json("PATCH", path, body, frozenset())
+        return self._request_json("PATCH", path, body)
 
     def post(self, path: str, body: Any, timeout: float) -> str:
         """Send a POST request and return the response text. `timeout` is in seconds. Raises PatroniError."""
-        return self._send_with_retries("POST", path, body, frozenset(), timeout).decode(errors="replace").strip()
+        return self._send_with_retries("POST", path, body, timeout).decode(errors="replace").strip()
 
-    def _request_json(self, method: str, path: str, body: Any, accepted_statuses: frozenset[int]) -> Any:
-        text = self._send_with_retries(method, path, body, accepted_statuses, self._timeout)
+    def _request_json(self, method: str, path: str, body: Any = None, accepts_503: bool = False) -> Any:
+        text = self._send_with_retries(method, path, body, self._timeout, accepts_503)
         try:
             return json.loads(text)
         except ValueError as error:
@@ -99,9 +99,7 @@ class PatroniClient:
                 "Check that the URL points to Patroni's REST API",
             ) from error
 
-    def _send_with_retries(
-        self, method: str, path: str, body: Any, accepted_statuses: frozenset[int], timeout: float
-    ) -> bytes:
+    def _send_with_retries(self, method: str, path: str, body: Any, timeout: float, accepts_503: bool = False) -> bytes:
         def is_transient(error: PatroniError) -> bool:
             # In patroni/api.py, a PATCH gets 409 if it loses the compare-and-set, and a reload that changes a TLS option
             # closes the listening socket, which resets the connections in its queue. Only a POST is not idempotent.
@@ -109,16 +107,14 @@ class PatroniClient:
             return error.status == 401 or (method != "POST" and (error.status == 409 or reset))
 
         return retry(
-            lambda: self._send_request(method, path, body, accepted_statuses, timeout),
+            lambda: self._send_request(method, path, body, timeout, accepts_503),
             PatroniError,
             self._retry_seconds,
             PAUSE_SECONDS,
             is_transient,
         )
 
-    def _send_request(
-        self, method: str, path: str, body: Any, accepted_statuses: frozenset[int], timeout: float
-    ) -> bytes:
+    def _send_request(self, method: str, path: str, body: Any, timeout: float, accepts_503: bool) -> bytes:
         url = self.url + path
         data = None if body is None else json.dumps(body).encode()
         request = urllib.request.Request(url, data=data, method=method)
@@ -131,25 +127,18 @@ class PatroniClient:
                 return bytes(response.read())
         except urllib.error.HTTPError as error:
             text = error.read()
-            if error.code not in accepted_statuses:
+            if not (accepts_503 and error.code == 503):
                 raise _build_http_error(url, method, error.code, text) from error
             return bytes(text)
         except (OSError, http.client.HTTPException) as error:
+            reason = getattr(error, "reason", "") or error
             if isinstance(getattr(error, "reason", None), ssl.SSLCertVerificationError):
                 raise UntrustedCertificateError(
-                    url,
-                    f"the server certificate is not trusted: {_describe_error(error)}",
-                    "Run the tls role, or correct ca_cert",
+                    url, f"the server certificate is not trusted: {reason}", "Run the tls role, or correct ca_cert"
                 ) from error
             raise PatroniError(
-                url,
-                f"no response: {_describe_error(error)}",
-                "Check that Patroni is running on that host (journalctl -u patroni)",
+                url, f"no response: {reason}", "Check that Patroni is running on that host (journalctl -u patroni)"
             ) from error
-
-
-def _describe_error(error: Exception) -> str:
-    return str(getattr(error, "reason", "") or error or type(error).__name__)
 
 
 def _build_http_error(url: str, method: str, status: int, text: bytes) -> PatroniError:

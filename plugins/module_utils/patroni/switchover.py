@@ -7,7 +7,7 @@ and 4.1.5. Patroni also validates the candidate, but rejecting it here avoids pa
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 
 from ..errors import AggregateError
@@ -51,7 +51,10 @@ class SwitchoverPlan:
 
 def plan_switchover(cluster: PatroniCluster, desired: CandidateCriteria) -> SwitchoverPlan:
     """Choose the new leader. Raises AggregateError if there is no eligible candidate or the cluster is not ready for a switchover."""
-    leader = _require_leader(cluster)
+    if (leader := cluster.leader) is None:
+        raise AggregateError(
+            ["the cluster has no leader (Patroni should fail over automatically, so check its journal)"]
+        )
     if desired.candidate and desired.candidate == leader.name:
         return SwitchoverPlan(leader.name, leader.name)
     if problems := tuple(_find_cluster_problems(cluster, leader)):
@@ -59,8 +62,13 @@ def plan_switchover(cluster: PatroniCluster, desired: CandidateCriteria) -> Swit
     unfit = {
         member.name: reason for member in cluster.replicas if (reason := explain_ineligibility(member, leader, desired))
     }
+    if desired.candidate in unfit:
+        raise AggregateError((f"{desired.candidate} {unfit[desired.candidate]}",))
     if desired.candidate:
-        return SwitchoverPlan(leader.name, _validate_requested_candidate(cluster, desired, unfit), unfit)
+        if cluster.find_member(desired.candidate) is None:
+            names = ", ".join(member.name for member in cluster.replicas) or "none"
+            raise AggregateError((f"{desired.candidate} is not a member (available replicas: {names})",))
+        return SwitchoverPlan(leader.name, desired.candidate, unfit)
     fit = [member for member in cluster.replicas if member.name not in unfit]
     if not fit:
         found = tuple(f"{name} {reason}" for name, reason in sorted(unfit.items())) or ("there is no replica",)
@@ -78,7 +86,7 @@ def can_switch_after_catch_up(cluster: PatroniCluster, desired: CandidateCriteri
             state="streaming",
             timeline=None,
             lag=0,
-            role="replica" if _has_tag(member, "nosync") else "sync_standby",
+            role="replica" if member.has_tag("nosync") else "sync_standby",
         )
         for member in cluster.members
     )
@@ -89,15 +97,6 @@ def can_switch_after_catch_up(cluster: PatroniCluster, desired: CandidateCriteri
     return True
 
 
-def _require_leader(cluster: PatroniCluster) -> PatroniMember:
-    leader = cluster.leader
-    if leader is None:
-        raise AggregateError(
-            ("the cluster has no leader (Patroni should fail over automatically, so check its journal)",)
-        )
-    return leader
-
-
 def _find_cluster_problems(cluster: PatroniCluster, leader: PatroniMember) -> Iterator[str]:
     if leader.role == "standby_leader":
         yield f"{leader.name} is the leader of a standby cluster (run the switchover on the primary site)"
@@ -106,18 +105,18 @@ def _find_cluster_problems(cluster: PatroniCluster, leader: PatroniMember) -> It
     yield from map(preconditions.describe_violation, preconditions.check_paused_or_scheduled(cluster))
 
 
-def _validate_requested_candidate(cluster: PatroniCluster, desired: CandidateCriteria, unfit: Mapping[str, str]) -> str:
-    if cluster.find_member(desired.candidate) is None:
-        names = ", ".join(member.name for member in cluster.replicas) or "none"
-        raise AggregateError((f"{desired.candidate} is not a member (available replicas: {names})",))
-    if desired.candidate in unfit:
-        raise AggregateError((f"{desired.candidate} {unfit[desired.candidate]}",))
-    return desired.candidate
-
-
 def explain_ineligibility(member: PatroniMember, leader: PatroniMember, desired: CandidateCriteria) -> str:
     """Return why a member is ineligible for promotion, or an empty string if it is eligible."""
     return next(_find_candidate_problems(member, leader, desired), "")
+
+
+def find_failover_blocker(replicas: Iterable[PatroniMember], leader: PatroniMember, criteria: CandidateCriteria) -> str:
+    """Return why none of the replicas can be promoted, or an empty string if one can."""
+    reasons = {member.name: explain_ineligibility(member, leader, criteria) for member in replicas}
+    if not all(reasons.values()):
+        return ""
+    listed = "; ".join(f"{name} {reason}" for name, reason in sorted(reasons.items()))
+    return f"no member can take over: {listed or 'there is no replica'}"
 
 
 def _find_candidate_problems(member: PatroniMember, leader: PatroniMember, desired: CandidateCriteria) -> Iterator[str]:
@@ -125,7 +124,7 @@ def _find_candidate_problems(member: PatroniMember, leader: PatroniMember, desir
         yield desired.ineligible[member.name]
     if not member.is_healthy:
         yield f"is in state '{member.state}' instead of 'streaming'"
-    if _has_tag(member, "nofailover"):
+    if member.has_tag("nofailover"):
         yield "has the nofailover tag"
     if member.tags.get("failover_priority") in (0, "0"):
         yield "has failover_priority set to 0"
@@ -137,17 +136,9 @@ def _find_candidate_problems(member: PatroniMember, leader: PatroniMember, desir
         yield "has unknown replication lag"
     elif member.lag > desired.maximum_lag:
         yield f"is {member.lag} bytes behind (maximum {desired.maximum_lag})"
-    zone, leader_zone = _get_zone(member, desired), _get_zone(leader, desired)
+    zone, leader_zone = desired.zones.get(member.name, ""), desired.zones.get(leader.name, "")
     if desired.other_zone and zone in ("", leader_zone):
         yield f"is in zone '{zone}' but must be in a different zone from {leader.name} ('{leader_zone}')"
-
-
-def _has_tag(member: PatroniMember, tag: str) -> bool:
-    return str(member.tags.get(tag, "")).lower() in ("true", "yes", "on", "1")
-
-
-def _get_zone(member: PatroniMember, desired: CandidateCriteria) -> str:
-    return desired.zones.get(member.name, "")
 
 
 def _rank_candidate(member: PatroniMember) -> tuple[bool, int, int, str]:

@@ -102,20 +102,17 @@ def _identify_driver(name: str) -> tuple[str, str]:
 
 def build_client_error_findings(host: str, entries: Iterable[Mapping[str, Any]], hours: int) -> Iterator[Finding]:
     """Yield one finding per error kind and client. `entries` are in chronological order and have the keys `text` and `at`."""
-    last: dict[ClientError, str] = {}
-    counts: dict[ClientError, int] = {}
+    times: dict[ClientError, list[str]] = {}
     for entry in entries:
-        error = parse_client_error(entry["text"])
-        if error:
-            counts[error] = counts.get(error, 0) + 1
-            last[error] = entry["at"]
-    for error, count in counts.items():
+        if error := parse_client_error(entry["text"]):
+            times.setdefault(error, []).append(entry["at"])
+    for error, logged in times.items():
         words = [f"database {error.database}", f"user {error.user}"] if error.user else []
         yield Finding(
             "driver_errors",
             "warning",
             ", ".join([host, *words, *([error.driver] if error.driver else [])]),
-            f"{error.text} ({count} in the last {hours} hours, most recently at {last[error]})",
+            f"{error.text} ({len(logged)} in the last {hours} hours, most recently at {logged[-1]})",
             "no errors caused by transaction pooling",
             error.remedy,
         )

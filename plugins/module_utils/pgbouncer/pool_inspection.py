@@ -53,11 +53,8 @@ def find_client_pooling_problems(run: CommandRunner, options: Mapping[str, Any])
     See ARGUMENTS for `options`. Raises OperationError.
     """
     host = socket.gethostname()
-    found = (
-        list(client_errors.build_client_error_findings(host, read_journal_entries(run, options), options["hours"]))
-        if options["units"]
-        else []
-    )
+    entries = read_journal_entries(run, options) if options["units"] else ()
+    found = list(client_errors.build_client_error_findings(host, entries, options["hours"]))
     return found + (list(check_leaks_and_projections(host, options["pools"])) if options["pools"] else [])
 
 

@@ -8,13 +8,10 @@ Source: PgBouncer manual, "RECONNECT", "WAIT_CLOSE", "server_fast_close".
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
-from typing import Any, TypeAlias
+from collections.abc import Iterable
 
 from ..host.polling import Deadline
-from .pause import RunCommand, group_by_pool_mode, quote_database
-
-Row: TypeAlias = Mapping[str, Any]
+from .pause import Row, RunCommand, group_by_pool_mode, quote_database
 
 POLL_SECONDS = 0.01
 # A pool that is filling up starts its logins in quick succession.

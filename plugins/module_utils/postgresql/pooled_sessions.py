@@ -43,54 +43,41 @@ def check_pooled_sessions(
     """
     # A PID alone is not unique across servers.
     pool_by_backend = {
-        (server["pid"], server["database"], server["user"]): (balancer, server["pool"])
+        (server["pid"], server["database"], server["user"]): f"{balancer}, pool {server['pool']}"
         for balancer, servers in pools.items()
         for server in servers
         if server["mode"] != "session"
     }
     for session in sessions:
-        location = pool_by_backend.get((session.pid, session.database, session.user))
-        if location:
-            yield from _check_advisory_locks(session, *location)
-            yield from _check_transaction_age(session, *location)
+        if pool := pool_by_backend.get((session.pid, session.database, session.user)):
+            yield from _check_session(session, f"{pool}, user {session.user}")
 
 
-def _format_pool_and_user(session: BackendSession, balancer: str, pool: str) -> str:
-    return f"{balancer}, pool {pool}, user {session.user}"
-
-
-def _check_advisory_locks(session: BackendSession, balancer: str, pool: str) -> Iterator[Finding]:
+def _check_session(session: BackendSession, where: str) -> Iterator[Finding]:
+    application = f", application {session.application}" if session.application else ""
     # An idle connection has no open transaction, so its locks are session-level and may belong to a disconnected client.
     for lock in session.locks if session.state == "idle" else ():
         yield Finding(
             "pool_locks",
             "warning",
-            _format_pool_and_user(session, balancer, pool),
+            where,
             f"an idle connection holds session-level advisory lock {lock}, acquired between {_format_age(session.rested)} and "
-            f"{_format_age(session.connected)} ago" + _format_application_name(session),
+            f"{_format_age(session.connected)} ago{application}",
             "no session-level advisory locks on shared connections",
             f"Configure the client to connect to {session.database}_session. "
             f"Run reconnect_pools.yml -e reconnect_pools_database={session.database} to release the lock.",
         )
-
-
-def _check_transaction_age(session: BackendSession, balancer: str, pool: str) -> Iterator[Finding]:
     if (session.transaction or 0) < PAUSE_TIMEOUT_SECONDS:
         return
     yield Finding(
         "pool_transactions",
         "warning",
-        _format_pool_and_user(session, balancer, pool),
-        f"a transaction has been open for {_format_age(session.transaction or 0)}, {session.state}"
-        + _format_application_name(session),
+        where,
+        f"a transaction has been open for {_format_age(session.transaction or 0)}, {session.state}{application}",
         f"less than {PAUSE_TIMEOUT_SECONDS} s, the default pause timeout in switchover.yml",
         f"Run SELECT pg_terminate_backend({session.pid}), connect the client to {session.database}_session, "
         "or increase switchover_pause_timeout. Switchovers will fail until then.",
     )
-
-
-def _format_application_name(session: BackendSession) -> str:
-    return f", application {session.application}" if session.application else ""
 
 
 def _format_age(seconds: float) -> str:

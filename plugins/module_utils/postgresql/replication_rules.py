@@ -6,7 +6,7 @@ Sources: PostgreSQL manual, "Preventing Transaction ID Wraparound Failures", and
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -97,7 +97,7 @@ REMEDIES = {
 
 
 def check_replication(
-    servers: Iterable[ServerState],
+    servers: Sequence[ServerState],
     patroni: PatroniClusterView | None,
     declared: ExpectedReplication,
     limits: Thresholds | None = None,
@@ -107,7 +107,6 @@ def check_replication(
     patroni is None if Patroni is unreachable or does not manage the cluster. Raises OperationError for malformed settings.
     """
     limits = limits or Thresholds()
-    servers = list(servers)
     findings = [*_check_reachability(servers), *_check_single_primary(servers, patroni)]
     if patroni is not None:
         findings += _check_patroni_members(patroni, declared, servers)
@@ -132,9 +131,8 @@ def report_unreachable_patroni(errors: Mapping[str, str], *, answered: bool) -> 
     return [_build_finding("patroni_reachable", severity, url, error, "a response") for url, error in errors.items()]
 
 
-def summarize_servers(servers: Iterable[ServerState], patroni: PatroniClusterView | None) -> list[dict[str, Any]]:
+def summarize_servers(servers: Sequence[ServerState], patroni: PatroniClusterView | None) -> list[dict[str, Any]]:
     """Return a summary of each server as plain data."""
-    servers = list(servers)
     primary = find_primary(servers, patroni)
     return [_summarize_server(server, primary, find_wal_sender(server.name, servers)) for server in servers]
 
@@ -154,9 +152,8 @@ def _summarize_server(server: ServerState, primary: ServerState | None, sender: 
     }
 
 
-def find_primary(servers: Iterable[ServerState], patroni: PatroniClusterView | None) -> ServerState | None:
+def find_primary(servers: Sequence[ServerState], patroni: PatroniClusterView | None) -> ServerState | None:
     """Return the writable server, falling back to the Patroni leader if there is not exactly one."""
-    servers = list(servers)
     primaries = [server for server in servers if server.is_primary]
     if len(primaries) == 1:
         return primaries[0]
@@ -165,16 +162,14 @@ def find_primary(servers: Iterable[ServerState], patroni: PatroniClusterView | N
 
 
 def list_replica_names(
-    primary: ServerState, servers: Iterable[ServerState], patroni: PatroniClusterView | None
+    primary: ServerState, servers: Sequence[ServerState], patroni: PatroniClusterView | None
 ) -> list[str]:
     """Return the names of all expected replicas: the given servers in order, then any other Patroni members."""
-    names = [server.name for server in servers] + (
-        [member.name for member in patroni.cluster.members] if patroni else []
-    )
+    names = [one.name for one in (*servers, *(patroni.cluster.members if patroni else ()))]
     return [name for name in dict.fromkeys(names) if name != primary.name]
 
 
-def find_wal_sender(name: str, servers: Iterable[ServerState]) -> WalSender | None:
+def find_wal_sender(name: str, servers: Sequence[ServerState]) -> WalSender | None:
     """Return a member's WAL sender, preferring a streaming one. All servers are searched to support cascading replication."""
     senders = [sender for server in servers for sender in server.senders if sender.application_name == name]
     return next((sender for sender in senders if sender.state == "streaming"), senders[0] if senders else None)
@@ -201,7 +196,7 @@ def _build_finding(rule: str, severity: str, where: str, found: str, allowed: st
     return Finding(rule, severity, where, found, allowed, REMEDIES[rule])
 
 
-def _check_reachability(servers: list[ServerState]) -> Iterator[Finding]:
+def _check_reachability(servers: Sequence[ServerState]) -> Iterator[Finding]:
     for server in servers:
         if server.error is not None:
             yield _build_finding(
@@ -209,9 +204,9 @@ def _check_reachability(servers: list[ServerState]) -> Iterator[Finding]:
             )
 
 
-def _check_single_primary(servers: list[ServerState], patroni: PatroniClusterView | None) -> Iterator[Finding]:
+def _check_single_primary(servers: Sequence[ServerState], patroni: PatroniClusterView | None) -> Iterator[Finding]:
     primaries = [server.name for server in servers if server.is_primary]
-    wanted = 0 if patroni is not None and patroni.is_standby_cluster else 1
+    wanted = 0 if patroni is not None and patroni.cluster.is_standby else 1
     if len(primaries) != wanted:
         rule = "split_brain" if len(primaries) > wanted else "one_primary"
         yield _build_finding(
@@ -228,7 +223,7 @@ def _check_single_primary(servers: list[ServerState], patroni: PatroniClusterVie
 
 
 def _check_patroni_members(
-    patroni: PatroniClusterView, declared: ExpectedReplication, servers: list[ServerState]
+    patroni: PatroniClusterView, declared: ExpectedReplication, servers: Sequence[ServerState]
 ) -> Iterator[Finding]:
     known = {member.name for member in patroni.cluster.members}
     for name in declared.members:
@@ -257,14 +252,14 @@ def _check_patroni_members(
 
 def _check_standby_leader(leader: ServerState, patroni: PatroniClusterView | None) -> Iterator[Finding]:
     # Patroni reports such a leader as running.
-    if patroni is not None and patroni.is_standby_cluster and leader.is_replica and leader.receiver is None:
+    if patroni is not None and patroni.cluster.is_standby and leader.is_replica and leader.receiver is None:
         found = "not streaming from the other site"
         remedy = "Check its PostgreSQL log and patroni_standby_cluster. Each standby cluster needs its own primary_slot_name."
         yield Finding("replica_streaming", "critical", leader.name, found, "state streaming", remedy)
 
 
 def _check_replicas(
-    primary: ServerState, servers: list[ServerState], patroni: PatroniClusterView | None, limits: Thresholds
+    primary: ServerState, servers: Sequence[ServerState], patroni: PatroniClusterView | None, limits: Thresholds
 ) -> Iterator[Finding]:
     timelines = {member.name: member.timeline for member in patroni.cluster.members} if patroni else {}
     reporting = {member.name for member in patroni.cluster.members if member.is_reporting_replica} if patroni else set()
@@ -317,7 +312,7 @@ def _check_synchronous_replication(
             yield _build_finding(
                 "synchronous_mode", "critical" if mode == "off" else "warning", "Patroni", mode, str(wanted)
             )
-        if not patroni.is_standby_cluster:
+        if not patroni.cluster.is_standby:
             yield from _check_sync_standby_names(primary, names, patroni)
     if names.count:
         yield from _check_commit_quorum(primary, names)
@@ -331,7 +326,7 @@ def _check_sync_standby_names(
 ) -> Iterator[Finding]:
     """Check synchronous_standby_names on the primary against Patroni's synchronous mode."""
     mode = patroni.synchronous_mode
-    replicas = [member.name for member in patroni.cluster.members if not member.is_leader]
+    replicas = patroni.cluster.replicas
     found = f"synchronous_standby_names = '{primary.synchronous_standby_names}'"
     if mode == "off":
         if names.count:
@@ -418,7 +413,10 @@ def _check_slots(server: ServerState, copies: Collection[str], limits: Threshold
 
 
 def _check_logical_slots(
-    primary: ServerState, servers: list[ServerState], patroni: PatroniClusterView | None, names: Collection[str] | None
+    primary: ServerState,
+    servers: Sequence[ServerState],
+    patroni: PatroniClusterView | None,
+    names: Collection[str] | None,
 ) -> Iterator[Finding]:
     if names is None or not primary.is_primary:
         return

@@ -119,11 +119,6 @@ class PatroniClusterView:
     synchronous_node_count: int = 1
     slots: tuple[str, ...] = ()
 
-    @property
-    def is_standby_cluster(self) -> bool:
-        """Whether this is a standby cluster, in which no server accepts writes."""
-        return any(member.role == "standby_leader" for member in self.cluster.members)
-
 
 @dataclass(frozen=True)
 class SyncStandbyNames:

@@ -26,8 +26,8 @@ def compute_verifier(password: str, salt: bytes, iterations: int = ITERATIONS) -
     SASLprep is not applied, because preflight accepts only passwords that it would leave unchanged.
     """
     salted = hashlib.pbkdf2_hmac("sha256", password.encode(), salt, iterations)
-    stored = hashlib.sha256(_compute_hmac(salted, b"Client Key")).digest()
-    server = _compute_hmac(salted, b"Server Key")
+    stored = hashlib.sha256(hmac.digest(salted, b"Client Key", "sha256")).digest()
+    server = hmac.digest(salted, b"Server Key", "sha256")
     return f"SCRAM-SHA-256${iterations}:{_encode_base64(salt)}${_encode_base64(stored)}:{_encode_base64(server)}"
 
 
@@ -50,10 +50,6 @@ def is_password_match(stored: str | None, password: str) -> bool:
 def is_verifier(password: str) -> bool:
     """Return whether the string is a verifier, which PostgreSQL accepts in place of a plaintext password."""
     return VERIFIER_PATTERN.match(password) is not None
-
-
-def _compute_hmac(key: bytes, message: bytes) -> bytes:
-    return hmac.digest(key, message, "sha256")
 
 
 def _encode_base64(raw: bytes) -> str:

@@ -81,15 +81,10 @@ def parse_declared_defaults(
     return found
 
 
-def format_setting_values(values: tuple[str, ...]) -> str:
-    """Format values as PostgreSQL stores them, assuming they need no quoting."""
-    return ", ".join(values)
-
-
 def find_changed_defaults(
     desired: Iterable[SessionDefault], actual: Mapping[tuple[str, str], Mapping[str, str]]
 ) -> list[SessionDefault]:
-    """Return the defaults that may need updating. have contains the stored values, keyed by (database, role) and name.
+    """Return the defaults that may need updating. actual contains the stored values, keyed by (database, role) and name.
 
     The result can include values that PostgreSQL merely formats differently from the inventory. Setting those is a no-op.
     """
@@ -98,8 +93,8 @@ def find_changed_defaults(
         now = actual.get((default.database, default.role), {})
         found = {name.lower(): value for name, value in now.items()}.get(default.name.lower())
         if found is not None and default.name.lower() in _LIST_PARAMETERS:
-            found = format_setting_values(split_setting_values(default.name, found) or ())
-        if found != (None if default.values is None else format_setting_values(default.values)):
+            found = ", ".join(split_setting_values(default.name, found) or ())
+        if found != (None if default.values is None else ", ".join(default.values)):
             changes.append(default)
     return changes
 

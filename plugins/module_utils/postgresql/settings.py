@@ -134,8 +134,7 @@ def find_startup_problems(
 def parse_shared_buffers(value: Any) -> int:
     """Return shared_buffers in bytes, or 0 if it is unset or invalid. A unitless value is a number of 8 kB blocks."""
     match = NUMBER.match(str(value if value is not None else ""))
-    factor = MEMORY.get(match["unit"] or "8kB", 8 * KIB) if match else 0
-    return int(_parse_number(match["number"], "integer") * factor) if match else 0
+    return int(_parse_number(match["number"], "integer") * MEMORY.get(match["unit"], 8 * KIB)) if match else 0
 
 
 def _explain_unknown_setting(

@@ -147,8 +147,8 @@ def test_member_moves_to_another_address_under_its_name():
 )
 def test_check_mode_shows_the_expected_members(asked, gone, new):
     before, after = (
-        etcd_member.format_members(THREE),
-        etcd_member.format_expected_members(THREE, asked, plan_membership_changes(THREE, asked)),
+        etcd_member.format_members(THREE, asked),
+        etcd_member.format_members(THREE, asked, plan_membership_changes(THREE, asked)),
     )
     assert set(before.splitlines(True)) - set(after.splitlines(True)) == ({gone} if gone else set())
     assert set(after.splitlines(True)) - set(before.splitlines(True)) == ({new} if new else set())
