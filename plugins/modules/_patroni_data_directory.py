@@ -67,7 +67,7 @@ from ..module_utils.host.files.content import fsync_path, read_text
 from ..module_utils.host.files.privileges import run_as_directory_owner
 from ..module_utils.host.tls.endpoints import TlsEndpoint
 from ..module_utils.host.tls.probe import is_serving_certificate
-from ..module_utils.patroni.agent import CONFIG, LEADER, connect_to_etcd_keyspace
+from ..module_utils.patroni.agent import CONFIG_PATH, LEADER, connect_to_etcd_keyspace
 from ..module_utils.patroni.connection import build_argument_spec, create_client
 from ..module_utils.patroni.datadir import DataDirectory, verify_cluster_identity
 from ..module_utils.patroni.rest import PatroniError, UntrustedCertificateError
@@ -157,7 +157,7 @@ def find_abandoned_bootstrap(params: dict) -> Keyspace | None:
     # The role enables the unit once the member has run.
     if (
         os.path.lexists(ENABLED)
-        or "holdfast.persistence" not in (text := read_text(CONFIG))
+        or "holdfast.persistence" not in (text := read_text(CONFIG_PATH))
         or is_patroni_running(params)
     ):
         return None
@@ -194,7 +194,7 @@ def compute_files_digest(paths: list[str]) -> str:
     return hashlib.sha256("".join(checksums).encode()).hexdigest()
 
 
-def run(params: dict) -> dict[str, object]:
+def validate_data_directory(params: dict) -> dict[str, object]:
     """Validate the data directory and return the module result."""
     directory = inspect_data_directory(params["path"])
     parent = os.path.dirname(params["path"])
@@ -242,7 +242,7 @@ def main() -> None:
             if not module.check_mode:
                 undo_bootstrap(module)
             module.exit_json(changed=True)
-        module.exit_json(**run(module.params))
+        module.exit_json(**validate_data_directory(module.params))
     except (OperationError, PatroniError, EtcdError, OSError) as error:
         module.fail_json(msg=str(error))
 

@@ -107,7 +107,7 @@ class SlotManager:
             if one["state"] == "present"
         }
         self._absent = [one["name"] for one in self._params["slots"] if one["state"] == "absent"]
-        self.new = [name for name in self._desired if name not in self._managed and not self._cluster.is_standby]
+        self.new_slots = [name for name in self._desired if name not in self._managed and not self._cluster.is_standby]
         self._server = SqlClient(port=self._params["port"])
         with self._server.connect() as local:
             self._found, self._data = slots.read_slots(local), slots.query_data_directory_path(local)
@@ -118,9 +118,9 @@ class SlotManager:
         self.changes.append(description)
         return not self._module.check_mode
 
-    def create(self):
+    def create_on_primary(self):
         """Create the new slots on the primary, and remove the absent ones from Patroni's configuration."""
-        if self._params["excluded"] and (self.new or self._managed.keys() & self._absent):
+        if self._params["excluded"] and (self.new_slots or self._managed.keys() & self._absent):
             excluded = ", ".join(self._params["excluded"])
             raise OperationError(
                 f"Cannot add or remove a slot because this run excludes {excluded}", "Run site.yml without --limit."
@@ -133,13 +133,13 @@ class SlotManager:
                     f"Slot {name} uses database {found['database']} and plugin {found['plugin']}, which cannot be changed",
                     "Use the slot's current database and plugin, or choose another slot name.",
                 )
-        if self.new and not self._logical:
+        if self.new_slots and not self._logical:
             self._module.warn(
-                f"PostgreSQL must be restarted with wal_level=logical to create the slots {', '.join(self.new)}."
+                f"PostgreSQL must be restarted with wal_level=logical to create the slots {', '.join(self.new_slots)}."
                 " Run update.yml, then rerun site.yml."
             )
             return
-        for name in self.new:
+        for name in self.new_slots:
             if name not in self._found and self._record_change(f"create the slot {name}"):
                 with self._server.connect(self._desired[name]["database"]) as local:
                     # Creating a slot waits for all open write transactions.
@@ -153,7 +153,7 @@ class SlotManager:
             if name in self._managed and self._record_change(f"remove the slot {name} from Patroni"):
                 self._client.patch("/config", {"slots": {name: None}})
 
-    def copy(self):
+    def copy_to_replica(self):
         """Drop unwanted slots from this member, and copy new slots to it if it is a replica."""
         promotable = self._own.is_promotable and not self._cluster.is_standby
         # Patroni would not advance them here, so they would retain WAL.
@@ -164,7 +164,7 @@ class SlotManager:
                         local.query(f"SELECT {action} FROM pg_replication_slots WHERE slot_name = %s", name)
             if name in self._absent and not self._module.check_mode:
                 run_script_as_postgres('rm -f "$1"', slots.get_slot_marker_path(self._data, name))
-        missing = [name for name in self.new if name not in self._found]
+        missing = [name for name in self.new_slots if name not in self._found]
         if missing and promotable and not self._own.is_leader:
             leader = self._cluster.leader
             config = yaml_load(Path(self._params["config_file"]).read_text(encoding="utf-8"))
@@ -181,7 +181,7 @@ class SlotManager:
             raise OperationError(
                 "PostgreSQL must first be restarted with wal_level=logical", "Run update.yml, then rerun site.yml."
             )
-        self._check_preconditions()
+        self._require_safe_restart()
         # A failure on one host does not keep Ansible from running the task on the next.
         for replica in self._cluster.replicas:
             self._wait_until_streaming(primary, replica)
@@ -191,7 +191,7 @@ class SlotManager:
         self._client.post("/restart", {}, self._params["wait"])
         self._wait_until_streaming(primary, self._own)
 
-    def _check_preconditions(self):
+    def _require_safe_restart(self):
         options = {name: option["default"] for name, option in requirements.ARGUMENTS.items()}
         options |= {"config_file": self._params["config_file"], "login_port": self._params["port"]}
         findings, name = list(preconditions.check_paused_or_scheduled(self._cluster)), self._own.name
@@ -212,18 +212,25 @@ class SlotManager:
             "Repair that replica, then rerun site.yml.",
         )
 
-    def publish(self):
+    def add_to_patroni_config(self):
         """Add the new slots to Patroni's configuration."""
-        ready = {name: {"type": "logical", **self._desired[name]} for name in self.new if name in self._found}
+        ready = {name: {"type": "logical", **self._desired[name]} for name in self.new_slots if name in self._found}
         if ready and self._own.is_leader and self._record_change(f"add the slots {', '.join(ready)} to Patroni"):
             self._client.patch("/config", {"slots": ready})
+
+
+STEPS = {
+    "create": SlotManager.create_on_primary,
+    "copy": SlotManager.copy_to_replica,
+    "publish": SlotManager.add_to_patroni_config,
+}
 
 
 def main():
     """Run the module."""
     module = AnsibleModule(
         argument_spec=build_argument_spec(
-            step={"type": "str", "choices": ["create", "copy", "publish"], "required": True},
+            step={"type": "str", "choices": list(STEPS), "required": True},
             slots={"type": "list", "elements": "dict", "required": True},
             member={"type": "str", "required": True},
             excluded={"type": "list", "elements": "str", "default": []},
@@ -235,7 +242,7 @@ def main():
     )
     try:
         member = SlotManager(module)
-        getattr(member, module.params["step"])()
+        STEPS[module.params["step"]](member)
     except SqlError as error:
         module.fail_json(
             msg=f"patroni_logical_slots: {error.reason}. "
@@ -243,7 +250,7 @@ def main():
         )
     except (OperationError, PatroniError, OSError) as error:
         module.fail_json(msg=f"patroni_logical_slots: {error}")
-    module.exit_json(changed=bool(member.changes), new=member.new, diff={"prepared": "\n".join(member.changes)})
+    module.exit_json(changed=bool(member.changes), new=member.new_slots, diff={"prepared": "\n".join(member.changes)})
 
 
 if __name__ == "__main__":

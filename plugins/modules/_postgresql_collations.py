@@ -26,7 +26,7 @@ EXAMPLES = r"""
 from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils.errors import OperationError
-from ..module_utils.postgresql.admin_session import DATABASES, LOGIN_OPTIONS, AdminSession, open_session
+from ..module_utils.postgresql.admin_session import DATABASES, LOGIN_OPTIONS, AdminSession, open_admin_session
 from ..module_utils.postgresql.objects import SqlChange
 from ..module_utils.postgresql.sql import quote_identifier
 from ..module_utils.postgresql.unprivileged import build_owner_search_path_sql
@@ -65,10 +65,10 @@ def rebuild_indexes(module: AnsibleModule, session: AdminSession, database: str)
 
 def reindex_all_databases(module: AnsibleModule, changes: list[str]) -> None:
     """Process every database if the server is a primary. Raises OperationError."""
-    with open_session(module.params, "postgres", changes) as session:
+    with open_admin_session(module.params, "postgres", changes) as session:
         databases = session.query(f"SELECT datname FROM ({DATABASES}) AS open WHERE NOT pg_is_in_recovery()")
     for row in databases:
-        with open_session(module.params, row["datname"], changes, module.check_mode) as session:
+        with open_admin_session(module.params, row["datname"], changes, module.check_mode) as session:
             rebuild_indexes(module, session, row["datname"])
 
 

@@ -42,7 +42,7 @@ from ansible.module_utils.basic import AnsibleModule
 from ..module_utils.errors import OperationError
 from ..module_utils.host.polling import poll
 from ..module_utils.pgbouncer.remote_pools import build_console_clients
-from ..module_utils.postgresql.admin_session import LOGIN_OPTIONS, AdminSession, open_session
+from ..module_utils.postgresql.admin_session import LOGIN_OPTIONS, AdminSession, open_admin_session
 from ..module_utils.postgresql.client import SqlError
 from ..module_utils.postgresql.objects import SqlChange
 from ..module_utils.postgresql.sql import quote_identifier
@@ -93,7 +93,7 @@ def drop_role(module: AnsibleModule, session: AdminSession, user: str, changes: 
             f"Run REASSIGN OWNED BY {quote_identifier(user)} TO <new_owner> in these databases, then rerun site.yml.",
         )
     for row in found:
-        with open_session(module.params, row["database"], changes, module.check_mode) as inside:
+        with open_admin_session(module.params, row["database"], changes, module.check_mode) as inside:
             inside.apply_changes(
                 [SqlChange(f"revoke all from {user} in {row['database']}", f"DROP OWNED BY {quote_identifier(user)}")]
             )
@@ -104,7 +104,7 @@ def disable_and_drop_users(module: AnsibleModule, changes: list[str]) -> None:
     """Lock, disconnect and drop, in this order. Raises OperationError."""
     params = module.params
     users = [*params["locked"], *params["retired"], *params["absent"]]
-    with open_session(params, "postgres", changes, module.check_mode) as session:
+    with open_admin_session(params, "postgres", changes, module.check_mode) as session:
         replica = session.query("SELECT pg_is_in_recovery() AS replica")[0]["replica"]
         unlocked = wait_for_nologin(session, users) if replica and not module.check_mode else []
         roles = {} if replica else {row["rolname"]: row for row in session.query(ROLES, users)}

@@ -208,14 +208,14 @@ def inspect_server(standalone: StandaloneServer) -> tuple[StandaloneServerState,
 
 def check_adoptable(module: AnsibleModule, standalone: StandaloneServer) -> dict[str, Any]:
     """Raise OperationError if the server cannot be adopted."""
-    if standalone.is_start_disabled and not standalone.listed.is_online:
+    if standalone.is_start_disabled and not standalone.listed.is_running_primary:
         state, position = standalone.read_control_data()
         if state not in STOPPED_STATES:
             raise OperationError(
                 f"The server was stopped for adoption, but its data directory is in state '{state}', not 'shut down'"
             )
         return {"changed": False, "position": position}
-    if not standalone.listed.is_online:
+    if not standalone.listed.is_running_primary:
         raise OperationError(
             f"The server is in state '{standalone.listed.status}', but must be 'online'. Start the server"
         )
@@ -232,7 +232,7 @@ def check_adoptable(module: AnsibleModule, standalone: StandaloneServer) -> dict
 
 def allow_replication(module: AnsibleModule, standalone: StandaloneServer) -> dict[str, Any]:
     """Allow replication connections from the cluster hosts."""
-    if standalone.is_start_disabled and not standalone.listed.is_online:
+    if standalone.is_start_disabled and not standalone.listed.is_running_primary:
         return {"changed": False}
     server, data = inspect_server(standalone)
     lines = [f"hostssl replication replicator {network} scram-sha-256" for network in module.params["followers"]]
@@ -264,15 +264,15 @@ def allow_replication(module: AnsibleModule, standalone: StandaloneServer) -> di
 
 def stop_server(module: AnsibleModule, standalone: StandaloneServer) -> dict[str, Any]:
     """Stop and disable the server. Shutdown waits until connected replicas have received all WAL."""
-    changed = standalone.listed.is_online or not standalone.is_start_disabled
+    changed = standalone.listed.is_running_primary or not standalone.is_start_disabled
     if module.check_mode:
         return {"changed": changed}
-    if standalone.listed.is_online:
+    if standalone.listed.is_running_primary:
         standalone.query("CHECKPOINT")
     if changed:
         # Disable the server first, so that a reboot cannot restart it.
         write_as_postgres(standalone.start_conf_path, DISABLED, 0o644)
-    if standalone.listed.is_online:
+    if standalone.listed.is_running_primary:
         standalone.run_systemctl("stop")
     state, position = standalone.read_control_data()
     if state not in STOPPED_STATES:
@@ -282,7 +282,7 @@ def stop_server(module: AnsibleModule, standalone: StandaloneServer) -> dict[str
 
 def start_server(module: AnsibleModule, standalone: StandaloneServer) -> dict[str, Any]:
     """Re-enable and start the server."""
-    changed = standalone.is_start_disabled or not standalone.listed.is_online
+    changed = standalone.is_start_disabled or not standalone.listed.is_running_primary
     if changed and not module.check_mode:
         write_as_postgres(standalone.start_conf_path, "auto\n", 0o644)
         standalone.run_systemctl("start")

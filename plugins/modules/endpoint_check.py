@@ -121,7 +121,7 @@ from ..module_utils.postgresql.client import SqlClient, SqlError, build_tls_para
 from ..module_utils.valkey.connection import Client, ConnectionOptions, Endpoint, ValkeyError
 
 SECONDS = 10
-PLACE = {
+LOGIN_OPTIONS = {
     "host": {"type": "str", "required": True},
     "port": {"type": "int", "required": True},
     "user": {"type": "str", "required": True},
@@ -195,9 +195,9 @@ def main() -> None:
                 "type": "list",
                 "elements": "dict",
                 "default": [],
-                "options": {**PLACE, "database": {"type": "str", "required": True}},
+                "options": {**LOGIN_OPTIONS, "database": {"type": "str", "required": True}},
             },
-            "valkey": {"type": "list", "elements": "dict", "default": [], "options": PLACE, "no_log": False},
+            "valkey": {"type": "list", "elements": "dict", "default": [], "options": LOGIN_OPTIONS, "no_log": False},
             "ca_cert": {"type": "path", "required": True},
             "client_cert": {"type": "path", "required": True},
         },

@@ -116,11 +116,11 @@ import dataclasses
 
 from ansible.module_utils.basic import AnsibleModule
 
-from ..module_utils.etcd.access import ROOT, AuthState, parse_users, plan_auth_changes
+from ..module_utils.etcd.auth import ROOT, AuthState, parse_users, plan_auth_changes
 from ..module_utils.etcd.client import (
     WRONG_PASSWORD,
-    ConnectionOptions,
     EtcdClient,
+    EtcdConnectionOptions,
     EtcdError,
     UnreachableError,
     build_argument_spec,
@@ -130,7 +130,7 @@ from ..module_utils.etcd.client import (
 from ..module_utils.etcd.observe import read_auth_state
 
 
-def connect_as_root(connection: ConnectionOptions, passwords: list[str]) -> EtcdClient:
+def connect_as_root(connection: EtcdConnectionOptions, passwords: list[str]) -> EtcdClient:
     """Return a client using the first root password that etcd accepts. Raises EtcdError."""
     for password in passwords[:-1]:
         client = EtcdClient(dataclasses.replace(connection, password=password))
@@ -144,7 +144,7 @@ def connect_as_root(connection: ConnectionOptions, passwords: list[str]) -> Etcd
     return EtcdClient(dataclasses.replace(connection, password=passwords[-1]))
 
 
-def run(module: AnsibleModule) -> dict[str, object]:
+def reconcile_users(module: AnsibleModule) -> dict[str, object]:
     """Plan, apply and verify the changes, then return the module result."""
     params = module.params
     users = parse_users(params["users"])
@@ -162,15 +162,17 @@ def run(module: AnsibleModule) -> dict[str, object]:
     steps = plan_auth_changes(root_password, users, state, absent)
     if steps and not module.check_mode:
         for step in steps:
-            client.request(step.path, dict(step.body))
+            client.send_request(step.path, dict(step.body))
         client = connect_as_root(connection, [root_password])
         after = retry_transient_errors(
             lambda: read_auth_state(client, users, root_password, absent), params["wait_timeout"]
         )
         left = plan_auth_changes(root_password, users, after, absent)
         if left:
-            raise EtcdError(connection.endpoints[0], f"the authentication change did not take effect: {left[0].text}.")
-    return {"changed": bool(steps), "steps": [step.text for step in steps]}
+            raise EtcdError(
+                connection.endpoints[0], f"the authentication change did not take effect: {left[0].description}."
+            )
+    return {"changed": bool(steps), "steps": [step.description for step in steps]}
 
 
 def describe_error(error: EtcdError) -> str:
@@ -205,7 +207,7 @@ def main() -> None:
         supports_check_mode=True,
     )
     try:
-        module.exit_json(**run(module))
+        module.exit_json(**reconcile_users(module))
     except EtcdError as error:
         module.fail_json(msg=describe_error(error))
     except ValueError as error:

@@ -83,7 +83,7 @@ from ..module_utils.errors import OperationError
 from ..module_utils.etcd.client import EtcdClient, EtcdError, build_argument_spec, parse_connection_options
 from ..module_utils.etcd.cluster import EtcdCluster
 from ..module_utils.etcd.observe import wait_for_cluster_state
-from ..module_utils.etcd.space import NOSPACE, MaintenanceStep, find_alarm_disarm_blocker, plan_space_reclamation
+from ..module_utils.etcd.space import NOSPACE, MaintenanceStep, explain_remaining_space_shortage, plan_space_reclamation
 
 # ErrGRPCCompacted in api/v3rpc/rpctypes/error.go. An earlier run already compacted this revision.
 COMPACTED = "required revision has been compacted"
@@ -95,7 +95,7 @@ def compact_history(client: EtcdClient, cluster: EtcdCluster) -> None:
     """Compact all history and wait for the pages to be freed. Raises EtcdError."""
     revision = max(member.status.revision for member in cluster.members if member.status is not None)
     try:
-        client.request("/v3/kv/compaction", {"revision": str(revision), "physical": True})
+        client.send_request("/v3/kv/compaction", {"revision": str(revision), "physical": True})
     except EtcdError as error:
         if COMPACTED not in error.message:
             raise
@@ -106,13 +106,13 @@ def disarm_alarms(client: EtcdClient, cluster: EtcdCluster) -> None:
     for alarm in cluster.alarms:
         if alarm.kind == NOSPACE:
             body = {"action": "DEACTIVATE", "memberID": alarm.member_id, "alarm": NOSPACE}
-            client.request("/v3/maintenance/alarm", body)
+            client.send_request("/v3/maintenance/alarm", body)
 
 
 def verify_etcd_writable(client: EtcdClient) -> None:
     """Test writes with a temporary lease. Raises EtcdError if etcd still rejects them."""
-    lease = client.request("/v3/lease/grant", {"TTL": "30"})
-    client.request("/v3/lease/revoke", {"ID": lease["ID"]})
+    lease = client.send_request("/v3/lease/grant", {"TTL": "30"})
+    client.send_request("/v3/lease/revoke", {"ID": lease["ID"]})
 
 
 def run_maintenance_steps(
@@ -125,7 +125,7 @@ def run_maintenance_steps(
         elif step.member is not None:
             client.send_to_member(step.member.client_urls[0].rstrip("/"), "/v3/maintenance/defragment")
     after = wait_for_cluster_state(client, has_user=True, seconds=ELECTION_SECONDS)
-    if reason := find_alarm_disarm_blocker(after, quota):
+    if reason := explain_remaining_space_shortage(after, quota):
         raise OperationError(reason)
     disarm_alarms(client, after)
     verify_etcd_writable(client)
@@ -140,10 +140,10 @@ def get_database_sizes(cluster: EtcdCluster) -> dict[str, int]:
 def format_diff(cluster: EtcdCluster) -> str:
     """Format sizes and alarms for diff output."""
     lines = [f"{name}: {size} bytes\n" for name, size in get_database_sizes(cluster).items()]
-    return "".join(lines + [f"alarm {a.kind} on {cluster.get_member_label(a.member_id)}\n" for a in cluster.alarms])
+    return "".join(lines + [f"alarm {a.kind} on {cluster.get_member_name(a.member_id)}\n" for a in cluster.alarms])
 
 
-def run(module: AnsibleModule) -> dict[str, Any]:
+def reclaim_space(module: AnsibleModule) -> dict[str, Any]:
     """Plan, apply and verify the changes, then return the module result. Raises EtcdError and OperationError."""
     params = module.params
     quota = params["quota_mebibytes"] * 1024**2
@@ -156,11 +156,11 @@ def run(module: AnsibleModule) -> dict[str, Any]:
         client.log_in()
         after = run_maintenance_steps(client, before, steps, quota)
         if left := plan_space_reclamation(after, quota):
-            problem = f"a change did not take effect: {left[0].text}. Rerun the playbook."
+            problem = f"a change did not take effect: {left[0].description}. Rerun the playbook."
             raise EtcdError(params["endpoints"][0], problem)
     return {
         "changed": bool(steps),
-        "steps": [step.text for step in steps],
+        "steps": [step.description for step in steps],
         "sizes": get_database_sizes(after),
         "diff": {"before": format_diff(before), "after": format_diff(after)},
     }
@@ -177,7 +177,7 @@ def main() -> None:
         supports_check_mode=True,
     )
     try:
-        module.exit_json(**run(module))
+        module.exit_json(**reclaim_space(module))
     except OperationError as error:
         module.fail_json(msg=f"Cannot reclaim space in etcd: {error}.")
     except EtcdError as error:

@@ -184,7 +184,7 @@ def apply_membership_change(
     deadline = Deadline(wait_timeout)
     while True:
         try:
-            retry_transient_errors(lambda: client.request(path, body), deadline.remaining)
+            retry_transient_errors(lambda: client.send_request(path, body), deadline.remaining)
             return
         except EtcdError as error:
             # Check this first, because the message begins with one of DONE_ALREADY.
@@ -222,13 +222,13 @@ def build_result(cluster: EtcdCluster, desired: DesiredMember, steps: tuple[Memb
     return {
         "changed": bool(steps),
         "cluster_found": True,
-        "steps": [step.text for step in steps],
+        "steps": [step.description for step in steps],
         "voting": member is not None and not member.is_learner,
         "initial_cluster": format_initial_cluster(cluster, desired) if joins else "",
     }
 
 
-def give_up_leadership(module: AnsibleModule, cluster: EtcdCluster, desired: DesiredMember) -> dict[str, Any]:
+def transfer_leadership_away(module: AnsibleModule, cluster: EtcdCluster, desired: DesiredMember) -> dict[str, Any]:
     """Move the leadership away from the member, and return the module's result. Raises EtcdError and OperationError."""
     connection, member = parse_connection_options(module.params), find_member(cluster, desired)
     if member is None or not member.client_urls:
@@ -245,7 +245,7 @@ def give_up_leadership(module: AnsibleModule, cluster: EtcdCluster, desired: Des
     return {**build_result(cluster, desired, ()), "changed": bool(steps), "steps": steps}
 
 
-def run(module: AnsibleModule) -> dict[str, Any]:
+def reconcile_membership(module: AnsibleModule) -> dict[str, Any]:
     """Plan, apply and verify the changes, then return the module result. Raises EtcdError and OperationError."""
     params, has_user = module.params, bool(module.params["username"])
     desired = DesiredMember(
@@ -263,7 +263,7 @@ def run(module: AnsibleModule) -> dict[str, Any]:
             raise
         return {"changed": False, "cluster_found": False, "steps": [], "voting": False, "initial_cluster": ""}
     if params["state"] == "follower":
-        return give_up_leadership(module, before, desired)
+        return transfer_leadership_away(module, before, desired)
     steps = plan_membership_changes(before, desired)
     if not steps or module.check_mode:
         diff = {"before": format_members(before, desired), "after": format_members(before, desired, steps)}
@@ -273,7 +273,8 @@ def run(module: AnsibleModule) -> dict[str, Any]:
     after = wait_for_cluster_state(client, has_user, params["wait_timeout"])
     if left := plan_membership_changes(after, desired):
         raise EtcdError(
-            params["endpoints"][0], f"the membership change did not take effect: {left[0].text}. Rerun the playbook."
+            params["endpoints"][0],
+            f"the membership change did not take effect: {left[0].description}. Rerun the playbook.",
         )
     return {
         **build_result(after, desired, steps),
@@ -296,7 +297,7 @@ def main() -> None:
         supports_check_mode=True,
     )
     try:
-        module.exit_json(**run(module))
+        module.exit_json(**reconcile_membership(module))
     except OperationError as error:
         module.fail_json(msg=f"The etcd membership was not changed. {error}.")
     except EtcdError as error:

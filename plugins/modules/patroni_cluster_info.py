@@ -223,16 +223,16 @@ def wait_for_cluster(
 ) -> tuple[PatroniCluster, tuple[str, ...]]:
     """Poll check_cluster_expectations() until all expectations are met or `wait` seconds pass without base backup progress."""
     deadline = Deadline(wait)
-    asked = woken = -math.inf
+    progress_read_at = woken = -math.inf
     done = total = 0
-    with ProgressFile("Waiting for the cluster", unit=BYTES) as note:
+    with ProgressFile("Waiting for the cluster", unit=BYTES) as progress:
         while True:
             cluster, lines = check_cluster_expectations(client, desired)
             now = deadline.elapsed
             if not lines or deadline.is_expired:
                 return cluster, lines
-            if now - asked >= PROGRESS_SECONDS:
-                asked = now
+            if now - progress_read_at >= PROGRESS_SECONDS:
+                progress_read_at = now
                 awaited = [copied for name, copied in copies(cluster).items() if desired and name in desired.members]
                 sent = sum(copied for copied, _all in awaited)
                 if sent > done:
@@ -245,7 +245,7 @@ def wait_for_cluster(
                 # This fails if the member has not loaded the configuration yet, in which case it wakes on its next cycle.
                 with contextlib.suppress(PatroniError):
                     ha_loop.trigger_ha_loops([client], ha_loop.build_noop_patch(client.get("/config")))
-            note.publish(done, total, lines[0])
+            progress.publish(done, total, lines[0])
             deadline.wait_to_retry(pause)
 
 

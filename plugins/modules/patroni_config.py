@@ -136,7 +136,7 @@ def validate_pg_parameters(params: dict[str, Any], config: Mapping[str, Any]) ->
         raise AggregateError(found)
 
 
-def run(module: AnsibleModule) -> dict[str, object]:
+def reconcile_dynamic_config(module: AnsibleModule) -> dict[str, object]:
     """Apply and verify the configuration, and return the module result. Raises PatroniError and AggregateError."""
     purge = module.params["purge"]
     client = create_client(module.params)
@@ -179,7 +179,7 @@ def main() -> None:
         supports_check_mode=True,
     )
     try:
-        module.exit_json(**run(module))
+        module.exit_json(**reconcile_dynamic_config(module))
     except AggregateError as error:
         module.fail_json(
             msg=f"The Patroni configuration is invalid and was not applied: {error}", problems=list(error.problems)

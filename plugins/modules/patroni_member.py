@@ -106,7 +106,7 @@ from ..module_utils.host.files.content import replace_file
 from ..module_utils.host.polling import poll
 from ..module_utils.patroni.connection import build_argument_spec, create_client
 from ..module_utils.patroni.member import (
-    MemberStatus,
+    PatroniMemberStatus,
     describe_pending_restart,
     drop_disabled_tags,
     parse_member_status,
@@ -117,14 +117,14 @@ from ..module_utils.patroni.rest import PatroniClient, PatroniError, UntrustedCe
 POLL_SECONDS = 0.2
 
 
-def fetch_member_status(client: PatroniClient) -> MemberStatus:
+def fetch_member_status(client: PatroniClient) -> PatroniMemberStatus:
     """Return the member's state, even if PostgreSQL is down. Raises PatroniError and OperationError."""
     return parse_member_status(client.get_allowing_503())
 
 
 def wait_for_member(
-    client: PatroniClient, accept: Callable[[MemberStatus], bool], seconds: float, wanted: str
-) -> MemberStatus:
+    client: PatroniClient, accept: Callable[[PatroniMemberStatus], bool], seconds: float, wanted: str
+) -> PatroniMemberStatus:
     """Poll until the member's state satisfies `accept`, and return it. Raises OperationError on timeout."""
     for _attempt in poll(seconds, POLL_SECONDS):
         found = ""
@@ -144,7 +144,9 @@ def wait_for_member(
     )
 
 
-def restart_or_reinitialize(client: PatroniClient, before: MemberStatus, params: dict[str, Any]) -> MemberStatus:
+def restart_or_reinitialize(
+    client: PatroniClient, before: PatroniMemberStatus, params: dict[str, Any]
+) -> PatroniMemberStatus:
     """Restart PostgreSQL or rebuild a replica, and wait for the new postmaster. Raises OperationError and PatroniError."""
     path, body = ("/restart", {}) if params["state"] == "restarted" else ("/reinitialize", {"force": True})
     client.post(path, body, params["wait"])
@@ -153,20 +155,22 @@ def restart_or_reinitialize(client: PatroniClient, before: MemberStatus, params:
     )
 
 
-def reload_member(client: PatroniClient, _before: MemberStatus, params: dict[str, Any]) -> MemberStatus:
+def reload_member(client: PatroniClient, _before: PatroniMemberStatus, params: dict[str, Any]) -> PatroniMemberStatus:
     """Reload the member's configuration. Raises OperationError and PatroniError."""
     client.post("/reload", {}, params["timeout"])
     return wait_for_member(client, lambda member: member.is_healthy, params["wait"], "reloaded and running")
 
 
-def set_paused(client: PatroniClient, _before: MemberStatus, params: dict[str, Any]) -> MemberStatus:
+def pause_or_resume_cluster(
+    client: PatroniClient, _before: PatroniMemberStatus, params: dict[str, Any]
+) -> PatroniMemberStatus:
     """Pause or resume Patroni, and wait until the member reports the change. Raises OperationError and PatroniError."""
     wanted = params["state"] == "paused"
     client.patch("/config", {"pause": True if wanted else None})
     return wait_for_member(client, lambda member: member.paused == wanted, params["wait"], params["state"])
 
 
-def apply_tags(client: PatroniClient, _before: MemberStatus, params: dict[str, Any]) -> MemberStatus:
+def apply_tags(client: PatroniClient, _before: PatroniMemberStatus, params: dict[str, Any]) -> PatroniMemberStatus:
     """Write the tags, reload, and wait until the member reports them. Raises OperationError, PatroniError and OSError."""
     found = os.stat(params["config_file"])
     replace_file(
@@ -181,7 +185,7 @@ def apply_tags(client: PatroniClient, _before: MemberStatus, params: dict[str, A
     return wait_for_member(client, lambda member: drop_disabled_tags(member.tags) == wanted, params["wait"], "tagged")
 
 
-def is_in_desired_state(client: PatroniClient, member: MemberStatus, params: dict[str, Any]) -> bool:
+def is_in_desired_state(client: PatroniClient, member: PatroniMemberStatus, params: dict[str, Any]) -> bool:
     """Return whether the member is already in the desired state. Raises OperationError, PatroniError and OSError."""
     state = params["state"]
     if state == "reinitialized" and member.is_leader:
@@ -204,18 +208,18 @@ ACTIONS = {
     "restarted": restart_or_reinitialize,
     "reloaded": reload_member,
     "reinitialized": restart_or_reinitialize,
-    "paused": set_paused,
-    "resumed": set_paused,
+    "paused": pause_or_resume_cluster,
+    "resumed": pause_or_resume_cluster,
     "tagged": apply_tags,
 }
 
 
-def member_to_dict(member: MemberStatus) -> dict[str, Any]:
+def member_to_dict(member: PatroniMemberStatus) -> dict[str, Any]:
     """Return the member as a dict for the module result."""
     return {key: getattr(member, key) for key in ("name", "state", "role", "started", "paused", "tags")}
 
 
-def run(module: AnsibleModule) -> dict[str, Any]:
+def apply_member_state(module: AnsibleModule) -> dict[str, Any]:
     """Apply the desired state and return the module result."""
     params = module.params
     client = create_client(params)
@@ -248,7 +252,7 @@ def main() -> None:
         supports_check_mode=True,
     )
     try:
-        module.exit_json(**run(module))
+        module.exit_json(**apply_member_state(module))
     except (OperationError, PatroniError, OSError) as error:
         module.fail_json(msg=str(error))
 

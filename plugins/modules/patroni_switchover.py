@@ -161,33 +161,33 @@ from ..module_utils.patroni.switchover import (
     can_switch_after_catch_up,
     plan_switchover,
 )
-from ..module_utils.pgbouncer.hold import DEMOTION_SECONDS, is_running_primary
+from ..module_utils.pgbouncer.auto_resume import DEMOTION_SECONDS, is_running_primary
 from ..module_utils.pgbouncer.remote_pools import POOLS_OPTION, connect_remote_pools
 from ..module_utils.postgresql import lock_delay
 from ..module_utils.postgresql import logical_slots as slots
 from ..module_utils.postgresql.client import SqlClient, SqlError
 
 POLL_SECONDS = 0.1
-AWAIT_SECONDS = 0.5
+CATCH_UP_POLL_SECONDS = 0.5
 CHECKPOINTS = 3
-SHORT_SECONDS = 1.0
+SHORT_CHECKPOINT_SECONDS = 1.0
 RECONNECT_SECONDS = 1.0
 
 
-class SwitchoverRequest(threading.Thread):
+class SwitchoverRequestThread(threading.Thread):
     """Sends POST /switchover in the background, because the response can lag by a second. Sets `answer` or `error`."""
 
     def __init__(self, client: PatroniClient, chosen: SwitchoverPlan, timeout: float) -> None:
         super().__init__(daemon=True)
         self._client, self._timeout = client, timeout
         self._body = {"leader": chosen.leader, "candidate": chosen.candidate}
-        self.answer = ""
+        self.response = ""
         self.error: PatroniError | None = None
 
     def run(self) -> None:
         """Send the request."""
         try:
-            self.answer = self._client.post("/switchover", self._body, self._timeout)
+            self.response = self._client.post("/switchover", self._body, self._timeout)
         except PatroniError as error:
             self.error = error
 
@@ -225,7 +225,7 @@ def choose_candidate(
             if not candidate_timeout or not can_switch_after_catch_up(cluster, desired):
                 raise
             # Patroni has no call that waits until a member has caught up.
-            if not deadline.wait_to_retry(AWAIT_SECONDS):
+            if not deadline.wait_to_retry(CATCH_UP_POLL_SECONDS):
                 raise AggregateError((*error.problems, f"timed out after waiting {candidate_timeout:g} s")) from error
 
 
@@ -236,8 +236,8 @@ def run_checkpoints(socket_dir: str, port: int, leader: str) -> dict[str, Any]:
         with SqlClient(socket_dir, port).connect() as connection:
             if connection.fetch_value("SELECT pg_is_in_recovery()"):
                 raise OperationError(f"This host is a replica. Run the task on {leader}. Nothing was changed.")
-            locks = lock_delay.read_long_exclusive_locks(connection)
-            while len(taken) < CHECKPOINTS and (not taken or taken[-1] > SHORT_SECONDS):
+            locks = lock_delay.read_long_held_advisory_locks(connection)
+            while len(taken) < CHECKPOINTS and (not taken or taken[-1] > SHORT_CHECKPOINT_SECONDS):
                 begun = time.monotonic()
                 connection.execute("CHECKPOINT")
                 taken.append(round(time.monotonic() - begun, 3))
@@ -253,7 +253,7 @@ def wait_for_logical_slots(params: dict[str, Any], names: list[str], candidate: 
         with SqlClient(params["socket_dir"], params["port"]).connect() as primary:
             while candidate in primary.fetch_column(slots.REPLICAS_WITHOUT_SLOTS, names):
                 # The replica reports its slots with its next status update.
-                if not deadline.wait_to_retry(AWAIT_SECONDS):
+                if not deadline.wait_to_retry(CATCH_UP_POLL_SECONDS):
                     raise AggregateError(
                         (f"{candidate} is missing the logical slots {', '.join(names)} (run check.yml for details)",)
                     )
@@ -333,7 +333,7 @@ def switch_over(
 ) -> dict[str, Any]:
     """Request the switchover and wait until `new` accepts writes. Returns seconds and answer. Raises OperationError and PatroniError."""
     deadline = Deadline(wait)
-    request = SwitchoverRequest(client, chosen, wait)
+    request = SwitchoverRequestThread(client, chosen, wait)
 
     def wait_for_new_leader(reached: Callable[[PatroniClient], bool]) -> None:
         while not reached(new):
@@ -350,13 +350,15 @@ def switch_over(
     wait_for_new_leader(has_leader_lock)
     waker.start()
     wait_for_new_leader(is_accepting_writes)
-    return {"seconds": round(deadline.elapsed, 3), "response": request.answer}
+    return {"seconds": round(deadline.elapsed, 3), "response": request.response}
 
 
-def format_timeout_error(client: PatroniClient, chosen: SwitchoverPlan, wait: float, request: SwitchoverRequest) -> str:
+def format_timeout_error(
+    client: PatroniClient, chosen: SwitchoverPlan, wait: float, request: SwitchoverRequestThread
+) -> str:
     """Build the error message for a switchover that timed out. Raises PatroniError and OperationError."""
     now = parse_cluster(client.get("/cluster")).leader
-    said = request.answer or (str(request.error) if request.error else "none")
+    said = request.response or (str(request.error) if request.error else "none")
     who = f"{now.name if now else 'no member'} holds the leader lock"
     return (
         f"{chosen.candidate} is not accepting writes after {wait:g} s ({who}). Response from Patroni: {said}. "
@@ -364,7 +366,7 @@ def format_timeout_error(client: PatroniClient, chosen: SwitchoverPlan, wait: fl
     )
 
 
-def run(module: AnsibleModule) -> dict[str, Any]:
+def plan_and_switch_over(module: AnsibleModule) -> dict[str, Any]:
     """Plan and perform the switchover, and return the module result."""
     client = create_client(module.params)
     cluster, chosen = choose_candidate(
@@ -374,7 +376,7 @@ def run(module: AnsibleModule) -> dict[str, Any]:
         "changed": False,
         "previous_leader": chosen.leader,
         "leader": chosen.candidate,
-        "ineligible": dict(chosen.unfit),
+        "ineligible": dict(chosen.ineligible),
         "checkpoints": [],
         "locks": {},
         "seconds": 0.0,
@@ -415,7 +417,7 @@ def main() -> None:
         supports_check_mode=True,
     )
     try:
-        module.exit_json(**run(module))
+        module.exit_json(**plan_and_switch_over(module))
     except AggregateError as error:
         module.fail_json(msg=f"Cannot switch over: {error}. Nothing was changed.", problems=list(error.problems))
     except (OperationError, PatroniError) as error:

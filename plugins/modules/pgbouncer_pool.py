@@ -219,10 +219,10 @@ from ..module_utils.errors import OperationError
 from ..module_utils.host.agents.layout import build_start_command, get_install_path
 from ..module_utils.host.files.content import create_directories, read_text
 from ..module_utils.host.polling import Deadline
-from ..module_utils.pgbouncer.hold import CONFIG, DIRECTORY, PAUSE_MARKER, REPORT
+from ..module_utils.pgbouncer.auto_resume import CONFIG_PATH, DIRECTORY, PAUSE_MARKER, REPORT_PATH
 from ..module_utils.pgbouncer.local_console import connect_console, is_paused, list_draining_processes
 from ..module_utils.pgbouncer.pause import quote_database
-from ..module_utils.pgbouncer.renew import is_known_database, reconnect_when_no_logins, select_pools_to_reconnect
+from ..module_utils.pgbouncer.reconnect import is_known_database, reconnect_between_logins, select_pools_to_reconnect
 from ..module_utils.postgresql.client import QueryTimeoutError
 
 UNIT = "holdfast-pgbouncer-hold.service"
@@ -246,7 +246,7 @@ def run_console_command(params: dict[str, Any], statement: str) -> None:
 
 def read_pause_report() -> dict[str, Any]:
     """Return the latest hold report, or an empty dict if there is none."""
-    return dict(json.loads(read_text(REPORT) or "{}"))
+    return dict(json.loads(read_text(REPORT_PATH) or "{}"))
 
 
 def is_pause_unit_running(module: AnsibleModule) -> bool:
@@ -277,7 +277,7 @@ def start_pause_unit(module: AnsibleModule) -> dict[str, Any]:
         )
     create_directories(DIRECTORY)
     run = uuid.uuid4().hex
-    with open(os.open(CONFIG, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "w", encoding="utf-8") as stream:
+    with open(os.open(CONFIG_PATH, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "w", encoding="utf-8") as stream:
         json.dump(build_pause_unit_config(params, run), stream)
     limit = params["pause_timeout"] + params["hold"] + params["arm"] + GRACE_SECONDS
     code, out, errors = module.run_command(
@@ -327,7 +327,7 @@ def recycle_server_connections(params: dict[str, Any], act: bool) -> dict[str, A
         databases = console.query("SHOW DATABASES")
         names = select_pools_to_reconnect(databases, console.query("SHOW POOLS"), params["database"])
         if act:
-            reconnect_when_no_logins(console.query, [""] if params["renew"] else names)
+            reconnect_between_logins(console.query, [""] if params["renew"] else names)
     return {
         "renewed": names,
         "pending": wait_for_connections_closed(params, names) if act else [],

@@ -159,7 +159,7 @@ from ..module_utils.postgresql import (
     schema_privileges,
     session_defaults,
 )
-from ..module_utils.postgresql.admin_session import LOGIN_OPTIONS, AdminSession, open_session
+from ..module_utils.postgresql.admin_session import LOGIN_OPTIONS, AdminSession, open_admin_session
 from ..module_utils.postgresql.client import SqlError
 from ..module_utils.postgresql.settings import parse_library_names
 
@@ -189,7 +189,7 @@ class ObjectReconciler:
             *({one["name"]: one for one in params[kind] if one.get("exclusive")} for kind in ("roles", "databases"))
         )
         self.policy = revocation.RevocationPolicy(
-            revocation.parse_saved_managed_scopes(self._settings, params["login_user"]),
+            revocation.parse_recorded_scopes(self._settings, params["login_user"]),
             params["confirm_revoke"],
             params["exempt_roles"],
         )
@@ -254,7 +254,7 @@ class ObjectReconciler:
             ]
             state = schema_privileges.build_schema_hash_query([entry["schema"] for entry in entries])
             self._apply_if_primary(session, f"grant schema privileges in {name}", state, statements)
-        if managed := revocation.list_managed_schemas(self.declared, self.policy.recorded, name):
+        if managed := revocation.list_managed_schemas(self.declared, self.policy.recorded_scopes, name):
             self._revoke_privileges(session, session.query(revocation.SCHEMA_PRIVILEGES, managed))
 
     def _apply_if_primary(self, session: AdminSession, description: str, state: str, statements: list[str]) -> None:
@@ -265,7 +265,7 @@ class ObjectReconciler:
     def _revoke_privileges(self, session: AdminSession, rows: list[dict[str, Any]]) -> None:
         session.apply_changes(
             self.policy.filter_approved_changes(
-                revocation.plan_privilege_revocations(self.declared, self.policy.recorded, rows)
+                revocation.plan_privilege_revocations(self.declared, self.policy.recorded_scopes, rows)
             )
         )
 
@@ -274,11 +274,11 @@ def reconcile_extensions(
     module: AnsibleModule, database: dict[str, Any], not_loaded: set[str], changes: list[str], only_plan: bool
 ) -> None:
     """Create and update the extensions of a database. Raises OperationError."""
-    with open_session(module.params, database["name"], changes) as session:
+    with open_admin_session(module.params, database["name"], changes) as session:
         installed = session.query(extensions.INSTALLED_QUERY)
     for name in database["extensions"]:
         for change in extensions.plan_extension_changes({**database, "extensions": [name]}, installed, not_loaded):
-            with open_session(module.params, database["name"], changes) as session:
+            with open_admin_session(module.params, database["name"], changes) as session:
                 schema = extensions.CATALOG.get(name, extensions.Extension()).schema
                 overloads = [row["signature"] for row in session.query(extensions.OVERLOADS_QUERY, name, schema)]
             if overloads:
@@ -292,7 +292,7 @@ def reconcile_extensions(
                 module.warn(str(error))
                 continue
             # TimescaleDB accepts an update only as the first statement of a session.
-            with open_session(module.params, database["name"], changes, only_plan) as session:
+            with open_admin_session(module.params, database["name"], changes, only_plan) as session:
                 session.apply_changes([change])
     for warning in extensions.list_update_warnings(database, installed):
         module.warn(warning)
@@ -301,14 +301,14 @@ def reconcile_extensions(
 def reconcile_objects(module: AnsibleModule, changes: list[str]) -> dict[str, Any]:
     """Reconcile everything if the server is a primary; return `server` and `unconfirmed`. Raises OperationError."""
     params = module.params
-    with open_session(params, "postgres", changes) as session:
+    with open_admin_session(params, "postgres", changes) as session:
         (server,) = session.query(SERVER)
     not_loaded = parse_library_names(params["preload_libraries"]) - parse_library_names(server.pop("libraries"))
     if server["replica"] and not params["require_primary"]:
         return {"server": server, "unconfirmed": []}
     if not_loaded:
         listed = {name for one in params["databases"] for name in one.get("extensions") or ()}
-        waiting = ", ".join(sorted(name for name in listed if extensions.is_awaiting_restart(name, not_loaded)))
+        waiting = ", ".join(sorted(name for name in listed if extensions.needs_unloaded_library(name, not_loaded)))
         then = f", then run site.yml again to create the extensions {waiting}" if waiting else ""
         module.warn(
             f"PostgreSQL must be restarted to load {', '.join(sorted(not_loaded))} (shared_preload_libraries)."
@@ -316,22 +316,22 @@ def reconcile_objects(module: AnsibleModule, changes: list[str]) -> dict[str, An
         )
     only_plan = module.check_mode or server["replica"]
     with_scripts = (name for script in params["scripts"] for name in script["databases"])
-    with open_session(params, "postgres", changes, only_plan) as session:
+    with open_admin_session(params, "postgres", changes, only_plan) as session:
         reconciler = ObjectReconciler(params, session, server["replica"])
         if reconciler.reconcile_global_objects(session) or not only_plan:
             for database in (one for one in params["databases"] if one.get("extensions")):
                 reconcile_extensions(module, database, not_loaded, changes, only_plan)
             for name in dict.fromkeys([*with_scripts, *(one["name"] for one in params["databases"])]):
-                with open_session(params, name, changes, only_plan) as inside:
+                with open_admin_session(params, name, changes, only_plan) as inside:
                     reconciler.reconcile_database(inside, name)
             if reconciler.declared.list_managed_scopes():
-                session.apply_changes(reconciler.policy.plan_saving_managed_scopes(reconciler.declared))
+                session.apply_changes(reconciler.policy.plan_scope_record_update(reconciler.declared))
     if server["replica"] and changes:
         raise OperationError(
             f"These changes must be made on the primary, which is not part of this run: {'; '.join(changes)}",
             "Add the primary to --limit.",
         )
-    if unconfirmed := [one.change.description for one in reconciler.policy.pending]:
+    if unconfirmed := [one.change.description for one in reconciler.policy.unconfirmed_revocations]:
         module.warn(
             f"These changes require confirmation: {'; '.join(unconfirmed)}. Declare anything you want to keep, then run site.yml with"
             f" -e confirm_revoke={server['cluster_name']}."
@@ -339,7 +339,7 @@ def reconcile_objects(module: AnsibleModule, changes: list[str]) -> dict[str, An
     return {"server": server, "unconfirmed": unconfirmed}
 
 
-class SummaryLogModule(AnsibleModule):
+class QuietlyLoggingModule(AnsibleModule):
     """An AnsibleModule that logs object counts instead of its parameters."""
 
     def _log_invocation(self) -> None:
@@ -363,7 +363,7 @@ def main() -> None:
         "sql": {"type": "str", "required": True},
         "state": {"type": "str", "required": True},
     }
-    module = SummaryLogModule(
+    module = QuietlyLoggingModule(
         argument_spec={
             "roles": {"type": "list", "elements": "dict", "default": [], "options": role},
             "databases": {"type": "list", "elements": "dict", "default": []},

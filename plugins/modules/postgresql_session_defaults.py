@@ -117,8 +117,8 @@ from typing import Any
 from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils.errors import OperationError
+from ..module_utils.pgbouncer.reconnect import recycle_server_connections
 from ..module_utils.pgbouncer.remote_pools import build_console_clients
-from ..module_utils.pgbouncer.renew import recycle_server_connections
 from ..module_utils.postgresql.admin_session import LOGIN_OPTIONS, connect_local
 from ..module_utils.postgresql.client import Connection, SqlError
 from ..module_utils.postgresql.session_defaults import (
@@ -155,7 +155,7 @@ def apply_session_default(connection: Connection, default: SessionDefault) -> No
         ) from error
 
 
-def list_database_and_role(default: SessionDefault) -> set[str]:
+def list_referenced_objects(default: SessionDefault) -> set[str]:
     """Return the database and role that a default depends on."""
     found = {"database": default.database, "role": default.role}
     return {f"{kind} {name}" for kind, name in found.items() if name}
@@ -166,7 +166,7 @@ def find_missing_dbs_and_roles(connection: Connection, desired: list[SessionDefa
     existing = connection.fetch_column(
         "SELECT 'database ' || datname FROM pg_catalog.pg_database UNION ALL SELECT 'role ' || rolname FROM pg_catalog.pg_roles"
     )
-    return {part for default in desired for part in list_database_and_role(default)} - set(existing)
+    return {part for default in desired for part in list_referenced_objects(default)} - set(existing)
 
 
 def map_defaults_by_label(stored: Mapping[tuple[str, str], Mapping[str, str]]) -> dict[str, str]:
@@ -226,7 +226,7 @@ def reconcile_defaults(module: AnsibleModule, connection: Connection) -> dict[st
     deferred = []
     for default in candidates:
         # In check mode, the database or role may not have been created yet.
-        if missing.intersection(list_database_and_role(default)):
+        if missing.intersection(list_referenced_objects(default)):
             deferred.append(f"{default.scope_label}: {default.name}")
         else:
             apply_session_default(connection, default)

@@ -53,7 +53,7 @@ class UnreachableError(EtcdError):
 
 
 @dataclass(frozen=True)
-class ConnectionOptions:
+class EtcdConnectionOptions:
     """Connection parameters. timeout is in seconds per request."""
 
     endpoints: tuple[str, ...]
@@ -76,9 +76,9 @@ def build_argument_spec() -> dict[str, dict]:
     }
 
 
-def parse_connection_options(params: dict) -> ConnectionOptions:
+def parse_connection_options(params: dict) -> EtcdConnectionOptions:
     """Build the connection options from module parameters."""
-    return ConnectionOptions(
+    return EtcdConnectionOptions(
         endpoints=tuple(endpoint.rstrip("/") for endpoint in params["endpoints"]),
         ca_cert=params["ca_cert"],
         client_cert=params["client_cert"],
@@ -91,7 +91,7 @@ def parse_connection_options(params: dict) -> ConnectionOptions:
 class EtcdClient:
     """An etcd client that tries each endpoint in turn and renews expired tokens."""
 
-    def __init__(self, connection: ConnectionOptions) -> None:
+    def __init__(self, connection: EtcdConnectionOptions) -> None:
         self._connection = connection
         self._token = ""
         # Try the last working endpoint first, so a dead member causes only one timeout.
@@ -129,7 +129,7 @@ class EtcdClient:
             raise
         return True
 
-    def request(self, path: str, body: dict | None = None) -> dict:
+    def send_request(self, path: str, body: dict | None = None) -> dict:
         """Send a request to the first reachable member. Raises EtcdError."""
         try:
             return self._send_to_any_endpoint(path, body)
@@ -148,7 +148,7 @@ class EtcdClient:
             return json.load(response)
 
     @contextlib.contextmanager
-    def stream(self, path: str, body: dict, idle: float) -> Iterator[Iterator[dict]]:
+    def open_stream(self, path: str, body: dict, idle: float) -> Iterator[Iterator[dict]]:
         """Yield an iterator over a streaming response from the last working endpoint, or by default the first endpoint.
 
         Iteration stops after `idle` seconds without data, or when the member closes the stream. Raises EtcdError.

@@ -10,13 +10,13 @@ from dataclasses import asdict, dataclass
 from ..health import Finding
 
 # A member is lagging if its applied index trails the highest one by more than this.
-LAG_ENTRIES = 1000
-QUOTA_SHARE = 0.8
+MAX_LAG_ENTRIES = 1000
+MAX_QUOTA_USAGE = 0.8
 DEFAULT_QUOTA = 2 * 1024**3
 
 
 @dataclass(frozen=True)
-class MemberStatus:
+class EtcdMemberStatus:
     """A member's status response. Sizes are in bytes and IDs are decimal strings."""
 
     version: str
@@ -39,7 +39,7 @@ class EtcdMember:
     peer_urls: tuple[str, ...]
     client_urls: tuple[str, ...]
     is_learner: bool = False
-    status: MemberStatus | None = None
+    status: EtcdMemberStatus | None = None
     error: str = ""
 
     @property
@@ -88,7 +88,7 @@ class EtcdCluster:
         winner = votes.most_common(1)[0][0]
         return next((member for member in self.members if member.member_id == winner), None)
 
-    def get_member_label(self, member_id: str) -> str:
+    def get_member_name(self, member_id: str) -> str:
         """Return the label of a member, or the ID itself if there is no such member."""
         return next((member.label for member in self.members if member.member_id == member_id), member_id)
 
@@ -107,10 +107,10 @@ def parse_members(response: Mapping) -> list[EtcdMember]:
     ]
 
 
-def parse_member_status(response: Mapping) -> MemberStatus:
+def parse_member_status(response: Mapping) -> EtcdMemberStatus:
     """Parse a /v3/maintenance/status response."""
     leader = str(response.get("leader", "0"))
-    return MemberStatus(
+    return EtcdMemberStatus(
         version=response.get("version", ""),
         leader="" if leader == "0" else leader,
         raft_term=int(response.get("raftTerm", 0)),
@@ -247,7 +247,7 @@ def _check_alarms(cluster: EtcdCluster) -> Iterable[Finding]:
     for alarm in cluster.alarms:
         remedy = ALARM_REMEDIES.get(alarm.kind, "See the etcd documentation for this alarm.")
         found = ALARM_MEANINGS.get(alarm.kind, alarm.kind)
-        yield Finding("etcd_alarm", "critical", cluster.get_member_label(alarm.member_id), found, "none", remedy)
+        yield Finding("etcd_alarm", "critical", cluster.get_member_name(alarm.member_id), found, "none", remedy)
 
 
 def _check_lag_and_versions(cluster: EtcdCluster) -> Iterable[Finding]:
@@ -257,11 +257,10 @@ def _check_lag_and_versions(cluster: EtcdCluster) -> Iterable[Finding]:
     first = max(status.applied_index for _member, status in alive)
     for member, status in alive:
         behind = first - status.applied_index
-        if behind > LAG_ENTRIES:
+        if behind > MAX_LAG_ENTRIES:
             remedy = "Check disk and network performance on this host."
-            yield Finding(
-                "etcd_lag", "warning", member.label, f"{behind} entries behind", f"at most {LAG_ENTRIES}", remedy
-            )
+            found = f"{behind} entries behind"
+            yield Finding("etcd_lag", "warning", member.label, found, f"at most {MAX_LAG_ENTRIES}", remedy)
     versions = sorted({status.version for _member, status in alive})
     if len(versions) > 1:
         remedy = "Update all members to the same version."
@@ -270,9 +269,9 @@ def _check_lag_and_versions(cluster: EtcdCluster) -> Iterable[Finding]:
 
 def _check_database_size(cluster: EtcdCluster, quota: int) -> Iterable[Finding]:
     for member in cluster.members:
-        if member.status is not None and member.status.db_size > quota * QUOTA_SHARE:
+        if member.status is not None and member.status.db_size > quota * MAX_QUOTA_USAGE:
             found = f"{member.status.db_size} bytes ({member.status.db_size_in_use} in use)"
-            allowed = f"at most {int(quota * QUOTA_SHARE)} bytes (the quota is {quota})"
+            allowed = f"at most {int(quota * MAX_QUOTA_USAGE)} bytes (the quota is {quota})"
             remedy = "Run defragment_etcd.yml if most of the space is unused. Otherwise, increase etcd_quota_mebibytes."
             yield Finding("etcd_size", "warning", member.label, found, allowed, remedy)
 
@@ -285,6 +284,14 @@ def cluster_to_dict(cluster: EtcdCluster) -> dict[str, object]:
         "quorum": cluster.quorum,
         "margin": cluster.failure_tolerance,
         "auth_enabled": cluster.auth_enabled,
-        "members": [asdict(member) for member in cluster.members],
-        "alarms": [{"member": cluster.get_member_label(one.member_id), "alarm": one.kind} for one in cluster.alarms],
+        "members": [_member_to_dict(member) for member in cluster.members],
+        "alarms": [{"member": cluster.get_member_name(one.member_id), "alarm": one.kind} for one in cluster.alarms],
+    }
+
+
+def _member_to_dict(member: EtcdMember) -> dict[str, object]:
+    return asdict(member) | {
+        "peer_urls": list(member.peer_urls),
+        "client_urls": list(member.client_urls),
+        "status": asdict(member.status) | {"errors": list(member.status.errors)} if member.status else None,
     }

@@ -12,7 +12,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from .access import build_prefix_permission, encode_base64
+from .auth import build_prefix_permission, encode_base64
 from .client import EtcdClient, EtcdError
 
 NOT_FOUND = "requested lease not found"
@@ -45,22 +45,22 @@ class Keyspace:
     def __init__(self, client: EtcdClient, root: str) -> None:
         self._client, self._root = client, root
 
-    def _select_key(self, name: str) -> dict[str, str]:
+    def _build_key_request(self, name: str) -> dict[str, str]:
         return {"key": encode_base64((self._root + name).encode())}
 
     def _build_put_request(self, name: str, value: str, lease: str) -> dict[str, str]:
-        body = {**self._select_key(name), "value": encode_base64(value.encode())}
+        body = {**self._build_key_request(name), "value": encode_base64(value.encode())}
         return {**body, "lease": lease} if lease else body
 
     def get(self, name: str) -> KeyEntry | None:
         """Return a key's entry, or None if the key does not exist."""
-        answer = self._client.request("/v3/kv/range", self._select_key(name))
+        answer = self._client.send_request("/v3/kv/range", self._build_key_request(name))
         return next((parse_key_entry(found)[1] for found in answer.get("kvs", [])), None)
 
-    def list(self, name: str) -> dict[str, KeyEntry]:
+    def get_by_prefix(self, name: str) -> dict[str, KeyEntry]:
         """Return the entries whose keys start with name, indexed by the rest of the key."""
         span = build_prefix_permission(self._root + name, "read")
-        answer = self._client.request("/v3/kv/range", {"key": span.key, "range_end": span.range_end})
+        answer = self._client.send_request("/v3/kv/range", {"key": span.key, "range_end": span.range_end})
         entries = (parse_key_entry(found) for found in answer.get("kvs", []))
         return {key.removeprefix(self._root + name): entry for key, entry in entries}
 
@@ -70,8 +70,8 @@ class Keyspace:
 
         Iteration stops after `idle` seconds without a change. To resume, start a new watch and then read the key.
         """
-        body = {"create_request": self._select_key(name)}
-        with self._client.stream("/v3/watch", body, idle) as results:
+        body = {"create_request": self._build_key_request(name)}
+        with self._client.open_stream("/v3/watch", body, idle) as results:
             # The first response confirms that the watch was created.
             if not next(results, {}).get("created"):
                 raise EtcdError(name, "failed to create a watch on this key")
@@ -79,36 +79,36 @@ class Keyspace:
 
     def put(self, name: str, value: str, lease: str = "") -> None:
         """Write a key."""
-        self._client.request("/v3/kv/put", self._build_put_request(name, value, lease))
+        self._client.send_request("/v3/kv/put", self._build_put_request(name, value, lease))
 
     def create(self, name: str, value: str, lease: str = "") -> bool:
         """Create a key unless it exists, and return whether it was created."""
-        is_absent = {**self._select_key(name), "target": "CREATE", "result": "EQUAL", "create_revision": "0"}
+        is_absent = {**self._build_key_request(name), "target": "CREATE", "result": "EQUAL", "create_revision": "0"}
         body = {"compare": [is_absent], "success": [{"request_put": self._build_put_request(name, value, lease)}]}
-        return bool(self._client.request("/v3/kv/txn", body).get("succeeded"))
+        return bool(self._client.send_request("/v3/kv/txn", body).get("succeeded"))
 
     def delete(self, name: str) -> None:
         """Delete a key if it exists."""
-        self._client.request("/v3/kv/deleterange", self._select_key(name))
+        self._client.send_request("/v3/kv/deleterange", self._build_key_request(name))
 
-    def clear(self) -> None:
+    def delete_all(self) -> None:
         """Delete all keys."""
         span = build_prefix_permission(self._root, "read")
-        self._client.request("/v3/kv/deleterange", {"key": span.key, "range_end": span.range_end})
+        self._client.send_request("/v3/kv/deleterange", {"key": span.key, "range_end": span.range_end})
 
     def grant_lease(self, seconds: int) -> str:
         """Grant a lease and return its ID."""
-        return str(self._client.request("/v3/lease/grant", {"TTL": str(seconds)})["ID"])
+        return str(self._client.send_request("/v3/lease/grant", {"TTL": str(seconds)})["ID"])
 
     def renew_lease(self, lease: str) -> bool:
         """Renew a lease and return whether it still existed."""
-        answer = self._client.request("/v3/lease/keepalive", {"ID": lease})
+        answer = self._client.send_request("/v3/lease/keepalive", {"ID": lease})
         return int(answer.get("result", {}).get("TTL", 0)) > 0
 
     def revoke_lease(self, lease: str) -> None:
         """Revoke a lease and delete its attached keys. An expired lease is ignored."""
         try:
-            self._client.request("/v3/lease/revoke", {"ID": lease})
+            self._client.send_request("/v3/lease/revoke", {"ID": lease})
         except EtcdError as error:
             if NOT_FOUND not in error.message:
                 raise

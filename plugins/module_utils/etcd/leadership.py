@@ -17,13 +17,13 @@ def transfer_leadership(
     connect returns an authenticated client for one member. Raises EtcdError, and OperationError if no other member can be the leader.
     """
     member = connect(own)
-    status = member.request("/v3/maintenance/status")
+    status = member.send_request("/v3/maintenance/status")
     if status["leader"] != status["header"]["member_id"]:
         return ""
     reasons = []
     for endpoint in candidates:
         try:
-            candidate = connect(endpoint).request("/v3/maintenance/status")
+            candidate = connect(endpoint).send_request("/v3/maintenance/status")
         except EtcdError as error:
             reasons.append(str(error))
             continue
@@ -32,6 +32,8 @@ def transfer_leadership(
         # The leader itself may be listed under another address.
         elif candidate["header"]["member_id"] != status["leader"]:
             if not check_mode:
-                member.request("/v3/maintenance/transfer-leadership", {"targetID": candidate["header"]["member_id"]})
+                member.send_request(
+                    "/v3/maintenance/transfer-leadership", {"targetID": candidate["header"]["member_id"]}
+                )
             return endpoint
     raise OperationError("Cannot transfer etcd leadership: " + ("; ".join(reasons) or "there are no other members"))

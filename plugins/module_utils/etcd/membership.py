@@ -28,7 +28,7 @@ class DesiredMember:
     peer_url: str
     state: str
     has_data: bool | None = None
-    spare: int = 1
+    fault_tolerance: int = 1
 
 
 @dataclass(frozen=True)
@@ -37,7 +37,7 @@ class MembershipChange:
 
     action: str
     member_id: str
-    text: str
+    description: str
 
 
 def plan_membership_changes(cluster: EtcdCluster, desired: DesiredMember) -> tuple[MembershipChange, ...]:
@@ -54,7 +54,7 @@ def plan_membership_changes(cluster: EtcdCluster, desired: DesiredMember) -> tup
             f"{desired.name} is not a member of the cluster ({_format_member_names(cluster)}). Run site.yml to add it first"
         )
     if desired.state == "absent":
-        _require_safe_removal(cluster, member, desired.spare)
+        _require_safe_removal(cluster, member, desired.fault_tolerance)
         return (MembershipChange("remove", member.member_id, f"remove {member.label}"),)
     if desired.state == "moved":
         return _plan_peer_url_update(cluster, member, desired)
@@ -125,7 +125,7 @@ def _plan_peer_url_update(
     return (MembershipChange("update", member.member_id, text),)
 
 
-def _require_safe_removal(cluster: EtcdCluster, member: EtcdMember, spare: int) -> None:
+def _require_safe_removal(cluster: EtcdCluster, member: EtcdMember, fault_tolerance: int) -> None:
     if member.is_learner:
         return
     left = [voter for voter in cluster.voters if voter != member]
@@ -133,9 +133,9 @@ def _require_safe_removal(cluster: EtcdCluster, member: EtcdMember, spare: int) 
     quorum = len(left) // 2 + 1
     if not left:
         raise OperationError(f"Cannot remove {member.label}: it is the last voting member")
-    if len(alive) < quorum + spare:
+    if len(alive) < quorum + fault_tolerance:
         found = f"only {len(alive)} of {len(left)} remaining voting members would be healthy (quorum is {quorum})"
-        wanted = f"tolerate losing {spare} more of its members" if spare else "keep quorum"
+        wanted = f"tolerate losing {fault_tolerance} more of its members" if fault_tolerance else "keep quorum"
         raise OperationError(
             f"Cannot remove {member.label}: {found}, but the cluster must {wanted}",
             "Add a member, recover the failed members, or replace this host with replace_node.yml",
@@ -146,7 +146,8 @@ def _require_no_other_learner(cluster: EtcdCluster, own: EtcdMember | None) -> N
     for member in cluster.members:
         if member.is_learner and member != own:
             raise OperationError(
-                f"{member.label} is still a learner, and etcd allows only one learner at a time. Remove it, or run site.yml to promote it"
+                f"{member.label} is still a learner, and etcd allows only one learner at a time",
+                "Remove it, or run site.yml to promote it",
             )
 
 

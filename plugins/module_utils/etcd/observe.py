@@ -9,7 +9,7 @@ from dataclasses import replace
 from typing import Any
 
 from ..health import sort_by_severity
-from .access import ROOT, AuthState, DesiredUser, parse_permissions
+from .auth import ROOT, AuthState, DesiredUser, parse_permissions
 from .client import EtcdClient, EtcdError, build_argument_spec, parse_connection_options, retry_transient_errors
 from .cluster import (
     EtcdCluster,
@@ -57,10 +57,10 @@ def fetch_member_status(client: EtcdClient, member: EtcdMember) -> EtcdMember:
 def read_cluster_state(client: EtcdClient, has_user: bool) -> EtcdCluster:
     """Query the members and return the cluster state. Raises EtcdError if no member responds."""
     auth_enabled = client.log_in() if has_user else None
-    members = parse_members(client.request("/v3/cluster/member/list"))
+    members = parse_members(client.send_request("/v3/cluster/member/list"))
     with ThreadPoolExecutor(max_workers=max(1, len(members))) as pool:
         reported = tuple(pool.map(lambda member: fetch_member_status(client, member), members))
-    alarms = parse_alarms(client.request("/v3/maintenance/alarm", {"action": "GET"})) if has_user else ()
+    alarms = parse_alarms(client.send_request("/v3/maintenance/alarm", {"action": "GET"})) if has_user else ()
     return EtcdCluster(tuple(sorted(reported, key=lambda member: member.label)), alarms, auth_enabled)
 
 
@@ -75,15 +75,18 @@ def read_auth_state(
     """Return the actual state of the desired and absent users. Raises EtcdError."""
     enabled = client.log_in()
     names = {ROOT, *(user.name for user in users), *absent}
-    found_users = names & set(client.request("/v3/auth/user/list").get("users", []))
-    found_roles = names & set(client.request("/v3/auth/role/list").get("roles", []))
+    found_users = names & set(client.send_request("/v3/auth/user/list").get("users", []))
+    found_roles = names & set(client.send_request("/v3/auth/role/list").get("roles", []))
     requested = [DesiredUser(ROOT, root_password), *users]
     known = {user.name for user in requested if enabled and client.is_valid_password(user.name, user.password)}
     return AuthState(
-        enabled=enabled,
+        is_enabled=enabled,
         users={
-            name: tuple(client.request("/v3/auth/user/get", {"name": name}).get("roles", [])) for name in found_users
+            name: tuple(client.send_request("/v3/auth/user/get", {"name": name}).get("roles", []))
+            for name in found_users
         },
-        roles={name: parse_permissions(client.request("/v3/auth/role/get", {"role": name})) for name in found_roles},
-        known_passwords=frozenset(known),
+        roles={
+            name: parse_permissions(client.send_request("/v3/auth/role/get", {"role": name})) for name in found_roles
+        },
+        users_with_valid_password=frozenset(known),
     )

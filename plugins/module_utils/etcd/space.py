@@ -11,7 +11,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from ..errors import OperationError
-from .cluster import QUOTA_SHARE, EtcdCluster, EtcdMember
+from .cluster import MAX_QUOTA_USAGE, EtcdCluster, EtcdMember
 
 NOSPACE = "NOSPACE"
 
@@ -21,7 +21,7 @@ class MaintenanceStep:
     """A compact, defragment or disarm request. member is None for cluster-wide actions."""
 
     action: str
-    text: str
+    description: str
     member: EtcdMember | None = None
 
 
@@ -32,7 +32,9 @@ def has_nospace_alarm(cluster: EtcdCluster) -> bool:
 
 def find_oversized_members(cluster: EtcdCluster, quota: int) -> tuple[str, ...]:
     """Return the members whose database exceeds QUOTA_SHARE of the quota, which is in bytes."""
-    return tuple(m.label for m in cluster.members if m.status is not None and m.status.db_size > quota * QUOTA_SHARE)
+    return tuple(
+        m.label for m in cluster.members if m.status is not None and m.status.db_size > quota * MAX_QUOTA_USAGE
+    )
 
 
 def plan_space_reclamation(cluster: EtcdCluster, quota: int) -> tuple[MaintenanceStep, ...]:
@@ -65,7 +67,7 @@ def plan_space_reclamation(cluster: EtcdCluster, quota: int) -> tuple[Maintenanc
     return tuple(steps)
 
 
-def find_alarm_disarm_blocker(cluster: EtcdCluster, quota: int) -> str:
+def explain_remaining_space_shortage(cluster: EtcdCluster, quota: int) -> str:
     """Return the reason the alarm cannot be disarmed after defragmentation, or an empty string if it can."""
     left = find_oversized_members(cluster, quota)
     if not left:
@@ -74,7 +76,7 @@ def find_alarm_disarm_blocker(cluster: EtcdCluster, quota: int) -> str:
         f"{m.label} {m.status.db_size} bytes" for m in cluster.members if m.status is not None and m.label in left
     )
     return (
-        f"live keys still use more than {int(quota * QUOTA_SHARE)} of {quota} bytes after compaction and defragmentation ({sizes}). "
+        f"live keys still use more than {int(quota * MAX_QUOTA_USAGE)} of {quota} bytes after compaction and defragmentation ({sizes}). "
         "Delete the keys that do not belong to Patroni (list a sample with etcdctl get / --prefix --keys-only --limit 50), "
         "then rerun the playbook. The alarm remains active until then, but does not block deletions"
     )

@@ -85,7 +85,9 @@ class EventStoreDatabase:
         """
         names = ", ".join(map(quote_literal, schemas))
         privileges = () if self.role else unprivileged.WRITE if writes else unprivileged.READ
-        scope = unprivileged.TemporaryRoleScope(f"nspname IN ({names})", privileges, self.role, skips_triggers=writes)
+        scope = unprivileged.TemporaryRoleScope(
+            f"nspname IN ({names})", privileges, self.role, may_disable_triggers=writes
+        )
         # None if the user is not a superuser.
         needs_login = self.client.fetch_value(
             f"SELECT NOT pg_is_in_recovery() AND EXISTS ({scope.app_role_query}) FROM pg_user WHERE usename = session_user AND usesuper",

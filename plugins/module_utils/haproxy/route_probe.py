@@ -37,7 +37,7 @@ def probe_routes(params: dict[str, Any]) -> dict[str, Any]:
     prober = RouteProber(params)
     places = [(balancer, port) for balancer in params["balancers"] for port in params["ports"]]
     with ThreadPoolExecutor(max_workers=max(1, len(places))) as workers:
-        found = list(workers.map(prober.probe, places))
+        found = list(workers.map(prober.probe_port, places))
     return {
         "answers": [answer for answer, _settings in found],
         "settings": next((settings for _answer, settings in found if settings), {}),
@@ -51,7 +51,7 @@ class RouteProber:
         self._params = params
         self._names = {address: name for name, address in params["members"].items()}
 
-    def probe(self, where: tuple[str, str]) -> tuple[dict[str, Any], dict[str, str]]:
+    def probe_port(self, where: tuple[str, str]) -> tuple[dict[str, Any], dict[str, str]]:
         """Probe a (load balancer, port) pair, and return the timed result and, for a primary, its settings."""
         begun = time.monotonic()
         answer, settings = self._query_route(*where)

@@ -9,12 +9,12 @@ from dataclasses import dataclass
 from typing import Any
 
 from ..errors import OperationError
-from ..etcd.client import ConnectionOptions, EtcdClient
+from ..etcd.client import EtcdClient, EtcdConnectionOptions
 from ..etcd.keys import Keyspace
 from .cluster import PatroniCluster, is_synchronous_mode_on, parse_cluster
 from .rest import PatroniClient, PatroniError
 
-CONFIG = "/etc/patroni/config.yml"
+CONFIG_PATH = "/etc/patroni/config.yml"
 LEADER = "leader"
 MEMBERS = "members/"
 
@@ -24,7 +24,7 @@ class MemberClusterView:
     """One member's view of the cluster, including whether synchronous mode is enabled."""
 
     cluster: PatroniCluster
-    synchronous: bool
+    is_synchronous_mode: bool
 
 
 def connect_to_etcd_keyspace(config: Mapping[str, Any], timeout: float) -> Keyspace:
@@ -33,7 +33,7 @@ def connect_to_etcd_keyspace(config: Mapping[str, Any], timeout: float) -> Keysp
     own = strip_port(config["restapi"]["connect_address"])
     hosts = sorted(store["hosts"], key=lambda host: strip_port(host) != own)
     client = EtcdClient(
-        ConnectionOptions(
+        EtcdConnectionOptions(
             tuple(f"{store.get('protocol', 'https')}://{host}" for host in hosts),
             store["cacert"],
             store["cert"],
@@ -53,7 +53,7 @@ def strip_port(host: str) -> str:
 
 def read_api_urls(keys: Keyspace) -> dict[str, str]:
     """Return each member's REST API URL. Raises EtcdError."""
-    found = {name: json.loads(entry.value) for name, entry in keys.list(MEMBERS).items()}
+    found = {name: json.loads(entry.value) for name, entry in keys.get_by_prefix(MEMBERS).items()}
     return {name: member.get("api_url", "").removesuffix("/patroni") for name, member in sorted(found.items())}
 
 

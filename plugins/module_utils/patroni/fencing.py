@@ -34,12 +34,14 @@ class FencingState:
     unreachable_since: float | None = None
 
 
-def record_leader_probe(state: FencingState, leader: LeaderLease | None, answered: bool, now: float) -> FencingState:
+def record_leader_probe(
+    state: FencingState, leader: LeaderLease | None, has_responded: bool, now: float
+) -> FencingState:
     """Update the state after a probe. `answered` is true for any response from the host, including a refused connection."""
     if leader != state.leader:
         # Restart the timer if the leader has changed or has reacquired the lock.
         state = FencingState(leader)
-    if leader is None or answered:
+    if leader is None or has_responded:
         return replace(state, unreachable_since=None)
     return state if state.unreachable_since is not None else replace(state, unreachable_since=now)
 
@@ -73,7 +75,7 @@ def find_fencing_blocker(
 
 
 def find_lock_release_blocker(
-    status: int | None, answered: bool, leader: LeaderLease, after: LeaderLease | None
+    status: int | None, has_responded: bool, leader: LeaderLease, after: LeaderLease | None
 ) -> str:
     """Return why the leader lock must not be released after the fencing command, or an empty string if it is safe.
 
@@ -84,7 +86,7 @@ def find_lock_release_blocker(
         return "the fencing command timed out, so the host may still be running"
     if status != 0:
         return f"the fencing command failed (exit status {status}), so the host may still be running"
-    if answered:
+    if has_responded:
         return f"the fencing command succeeded, but {leader.name} is still responding"
     if after != leader:
         return f"{leader.name} lost the leader lock during fencing"

@@ -25,7 +25,7 @@ class HealthThresholds:
     rejoin_delay: seconds a host must stay healthy before rejoining, doubled for each additional step-down in the last hour.
     """
 
-    failures: int = 3
+    max_consecutive_failures: int = 3
     rejoin_delay: float = 30.0
 
 
@@ -71,7 +71,7 @@ def evaluate_health_probes(
     """Return the updated state and the verdict after a round of checks."""
     counts = {found.subject: state.failures.get(found.subject, 0) + 1 for found in findings if found.problem}
     healthy_since = None if counts else now if state.healthy_since is None else state.healthy_since
-    bad = [found for found in findings if counts.get(found.subject, 0) >= thresholds.failures]
+    bad = [found for found in findings if counts.get(found.subject, 0) >= thresholds.max_consecutive_failures]
     problem = "; ".join(f"{found.subject} {found.problem}" for found in bad)
     return (
         replace(state, failures=counts, healthy_since=healthy_since),

@@ -24,7 +24,7 @@ TAGS_BLOCK = re.compile(r"^tags:.*(?:\n(?:[ \t#].*)?)*(?:\n|\Z)", re.MULTILINE)
 
 
 @dataclass(frozen=True)
-class MemberStatus:
+class PatroniMemberStatus:
     """A member's self-reported state. `started` is the postmaster start time, or empty if PostgreSQL is not running."""
 
     name: str
@@ -48,11 +48,11 @@ class MemberStatus:
         return self.state == "running" and (self.is_leader or self.replication_state in REPLICATING_STATES)
 
 
-def parse_member_status(data: Any) -> MemberStatus:
+def parse_member_status(data: Any) -> PatroniMemberStatus:
     """Parse a GET /patroni response. Raises OperationError."""
     if not isinstance(data, Mapping) or "state" not in data or not isinstance(data.get("patroni"), Mapping):
         raise build_bad_response_error("/patroni", data)
-    return MemberStatus(
+    return PatroniMemberStatus(
         name=data["patroni"].get("name", ""),
         state=data["state"],
         role=data.get("role", ""),
@@ -78,7 +78,7 @@ def replace_tags(text: str, tags: Mapping[str, Any]) -> str:
     return text + ("" if text.endswith("\n") or not text else "\n") + line
 
 
-def describe_pending_restart(member: MemberStatus) -> list[str]:
+def describe_pending_restart(member: PatroniMemberStatus) -> list[str]:
     """List the settings pending a restart as `name: old -> new`. Patroni versions before 4.0 do not report the details."""
     if not member.pending_restart:
         return []

@@ -78,7 +78,7 @@ STARTUP_KINDS = ("configuration", "preload", "tablespace")
 _UPDATED_KINDS = ("version", "loaded")
 
 # The result of check_host_requirements for each member that responded.
-Members = Mapping[str, Mapping[str, Any]]
+RequirementsByMember = Mapping[str, Mapping[str, Any]]
 
 
 def check_paused_or_scheduled(cluster: PatroniCluster) -> Iterator[Finding]:
@@ -100,13 +100,13 @@ def describe_violation(finding: Finding) -> str:
     return f"{summary} ({finding.where}: {finding.found}). {finding.remedy.removesuffix('.')}"
 
 
-def find_primary_or_running_member(members: Members) -> str:
+def find_primary_or_running_member(members: RequirementsByMember) -> str:
     """Return the member that defines the requirements: the primary, else any running member, else an empty string."""
     running = [name for name, one in members.items() if one["is_running"]]
     return next((name for name in running if members[name]["is_primary"]), running[0] if running else "")
 
 
-def find_unverified_requirements(members: Members, name: str) -> list[Mapping[str, str]]:
+def find_unverified_requirements(members: RequirementsByMember, name: str) -> list[Mapping[str, str]]:
     """Return the primary's requirements that a member did not find in its own catalogs, for example because it is down."""
     reference = find_primary_or_running_member(members)
     if not reference or name not in members:
@@ -115,10 +115,10 @@ def find_unverified_requirements(members: Members, name: str) -> list[Mapping[st
     return [one for one in members[reference]["required"] if _get_requirement_key(one) not in verified]
 
 
-def check_member_requirements(members: Members) -> Iterator[Finding]:
+def check_member_requirements(members: RequirementsByMember) -> Iterator[Finding]:
     """Yield a finding for everything that a member lacks, and for each database that could not be inspected."""
     for name, member in members.items():
-        for one in _list_missing_requirements(member["missing"]):
+        for one in _omit_duplicate_libraries(member["missing"]):
             # An object that works nowhere is probably a leftover, unless a whole extension is missing.
             is_everywhere = all(
                 _get_requirement_key(one) in map(_get_requirement_key, other["missing"]) for other in members.values()
@@ -130,7 +130,7 @@ def check_member_requirements(members: Members) -> Iterator[Finding]:
             yield Finding("data_requirement", "warning", name, error, "readable catalogs", "Rerun check.yml.")
 
 
-def find_unpromotable_members(members: Members, ignored_kinds: Collection[str] = ()) -> dict[str, str]:
+def find_unpromotable_members(members: RequirementsByMember, ignored_kinds: Collection[str] = ()) -> dict[str, str]:
     """Return the reason and the remedy for each member that lacks something that the primary has."""
     reference = find_primary_or_running_member(members)
     shared = {_get_requirement_key(one) for one in members[reference]["missing"]} if reference else set()
@@ -141,7 +141,7 @@ def find_unpromotable_members(members: Members, ignored_kinds: Collection[str] =
             for one in member["missing"]
             if _get_requirement_key(one) not in shared and one["kind"] not in ignored_kinds
         ]
-        if findings := [_build_requirement_finding(name, one) for one in _list_missing_requirements(own)]:
+        if findings := [_build_requirement_finding(name, one) for one in _omit_duplicate_libraries(own)]:
             remedies = " ".join(dict.fromkeys(one.remedy for one in findings)).removesuffix(".")
             reasons[name] = f"{', and '.join(one.found for one in findings)}. {remedies}"
     return reasons
@@ -153,7 +153,7 @@ def list_blocking_rule_ids(action: str) -> list[str]:
 
 
 def list_blocking_violations(
-    action: str, findings: Sequence[Finding], cluster: PatroniCluster, members: Members
+    action: str, findings: Sequence[Finding], cluster: PatroniCluster, members: RequirementsByMember
 ) -> list[str]:
     """Return a message for each violation that blocks an action. `findings` are those of all rules except the requirements."""
     rules = list_blocking_rule_ids(action)
@@ -166,7 +166,7 @@ def list_blocking_violations(
         # The primary is at another site, so the leader is compared with its own catalogs.
         missing = members[leader]["missing"] if cluster.is_standby and leader in members else ()
         problems += [
-            describe_violation(_build_requirement_finding(leader, one)) for one in _list_missing_requirements(missing)
+            describe_violation(_build_requirement_finding(leader, one)) for one in _omit_duplicate_libraries(missing)
         ]
         return problems
     reasons = find_unpromotable_members(members, _UPDATED_KINDS)
@@ -180,7 +180,7 @@ def _get_requirement_key(requirement: Mapping[str, str]) -> tuple[str, str]:
     return requirement["kind"], requirement["name"]
 
 
-def _list_missing_requirements(missing: Sequence[Mapping[str, str]]) -> list[Mapping[str, str]]:
+def _omit_duplicate_libraries(missing: Sequence[Mapping[str, str]]) -> list[Mapping[str, str]]:
     """Omit the libraries that are also reported as preloaded."""
     preloaded = {one["name"] for one in missing if one["kind"] == "preload"}
     return [one for one in missing if one["kind"] != "library" or one["name"] not in preloaded]

@@ -41,7 +41,7 @@ class SwitchoverPlan:
 
     leader: str
     candidate: str
-    unfit: Mapping[str, str] = field(default_factory=dict)
+    ineligible: Mapping[str, str] = field(default_factory=dict)
 
     @property
     def is_leader_changing(self) -> bool:
@@ -57,23 +57,23 @@ def plan_switchover(cluster: PatroniCluster, desired: CandidateCriteria) -> Swit
         )
     if desired.candidate and desired.candidate == leader.name:
         return SwitchoverPlan(leader.name, leader.name)
-    if problems := tuple(_find_cluster_problems(cluster, leader)):
+    if problems := tuple(_find_switchover_blockers(cluster, leader)):
         raise AggregateError(problems)
-    unfit = {
+    ineligible = {
         member.name: reason for member in cluster.replicas if (reason := explain_ineligibility(member, leader, desired))
     }
-    if desired.candidate in unfit:
-        raise AggregateError((f"{desired.candidate} {unfit[desired.candidate]}",))
+    if desired.candidate in ineligible:
+        raise AggregateError((f"{desired.candidate} {ineligible[desired.candidate]}",))
     if desired.candidate:
         if cluster.find_member(desired.candidate) is None:
             names = ", ".join(member.name for member in cluster.replicas) or "none"
             raise AggregateError((f"{desired.candidate} is not a member (available replicas: {names})",))
-        return SwitchoverPlan(leader.name, desired.candidate, unfit)
-    fit = [member for member in cluster.replicas if member.name not in unfit]
-    if not fit:
-        found = tuple(f"{name} {reason}" for name, reason in sorted(unfit.items())) or ("there is no replica",)
+        return SwitchoverPlan(leader.name, desired.candidate, ineligible)
+    eligible = [member for member in cluster.replicas if member.name not in ineligible]
+    if not eligible:
+        found = tuple(f"{name} {reason}" for name, reason in sorted(ineligible.items())) or ("there is no replica",)
         raise AggregateError((f"no member can take over from {leader.name}", *found))
-    return SwitchoverPlan(leader.name, min(fit, key=_rank_candidate).name, unfit)
+    return SwitchoverPlan(leader.name, min(eligible, key=_rank_candidate).name, ineligible)
 
 
 def can_switch_after_catch_up(cluster: PatroniCluster, desired: CandidateCriteria) -> bool:
@@ -97,7 +97,7 @@ def can_switch_after_catch_up(cluster: PatroniCluster, desired: CandidateCriteri
     return True
 
 
-def _find_cluster_problems(cluster: PatroniCluster, leader: PatroniMember) -> Iterator[str]:
+def _find_switchover_blockers(cluster: PatroniCluster, leader: PatroniMember) -> Iterator[str]:
     if leader.role == "standby_leader":
         yield f"{leader.name} is the leader of a standby cluster (run the switchover on the primary site)"
     if not leader.is_healthy:

@@ -12,7 +12,7 @@ import re
 import struct
 from pathlib import Path
 
-from .freshness import WalPosition
+from .outdated_data import WalPosition
 
 PAGE_BYTES = 8192
 # XLogPageHeaderData: the page's LSN, and the remaining length of a record that began on an earlier page.

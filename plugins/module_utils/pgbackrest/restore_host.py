@@ -574,7 +574,7 @@ class LocalRestoreHost:
                     raise OperationError(
                         f"{lock.value} still holds the leader lock", "Stop Patroni on that host and rerun the playbook"
                     )
-            keys.clear()
+            keys.delete_all()
             # Without this record, patroni-start-check would conclude that etcd lost its keys, and wait for the stopped members.
             keys.put("status", '{"optime":0}')
 

@@ -25,8 +25,8 @@ CONSOLE = "pgbouncer"
 class DatabasesByPoolMode:
     """Databases grouped by whether their clients share server connections or use session pooling."""
 
-    shared: tuple[str, ...] = ()
-    sessions: tuple[str, ...] = ()
+    transaction_mode: tuple[str, ...] = ()
+    session_mode: tuple[str, ...] = ()
 
 
 def group_by_pool_mode(pools: Iterable[Row]) -> DatabasesByPoolMode:
@@ -36,8 +36,8 @@ def group_by_pool_mode(pools: Iterable[Row]) -> DatabasesByPoolMode:
         if row["database"] != CONSOLE:
             modes.setdefault(str(row["database"]), set()).add(str(row["pool_mode"]))
     return DatabasesByPoolMode(
-        shared=tuple(sorted(name for name, found in modes.items() if "session" not in found)),
-        sessions=tuple(sorted(name for name, found in modes.items() if "session" in found)),
+        transaction_mode=tuple(sorted(name for name, found in modes.items() if "session" not in found)),
+        session_mode=tuple(sorted(name for name, found in modes.items() if "session" in found)),
     )
 
 
@@ -58,8 +58,8 @@ def pause_all_pools(run_command: RunCommand) -> tuple[str, ...]:
     """
     before = list_paused_databases(run_command("SHOW DATABASES"))
     found = group_by_pool_mode(run_command("SHOW POOLS"))
-    shared = [name for name in found.shared if name not in before]
-    ended = [name for name in found.sessions if name not in before]
+    shared = [name for name in found.transaction_mode if name not in before]
+    ended = [name for name in found.session_mode if name not in before]
     for name in shared:
         run_command(f"PAUSE {quote_database(name)}")
     for name in ended:

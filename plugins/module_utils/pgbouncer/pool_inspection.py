@@ -55,7 +55,7 @@ def find_client_pooling_problems(run: CommandRunner, options: Mapping[str, Any])
     host = socket.gethostname()
     entries = read_journal_entries(run, options) if options["units"] else ()
     found = list(client_errors.build_client_error_findings(host, entries, options["hours"]))
-    return found + (list(check_leaks_and_projections(host, options["pools"])) if options["pools"] else [])
+    return found + (list(check_pooled_connections(host, options["pools"])) if options["pools"] else [])
 
 
 def read_journal_entries(run: CommandRunner, options: Mapping[str, Any]) -> Iterator[dict[str, str]]:
@@ -123,7 +123,7 @@ def find_stalled_marten_projections(pools: dict[str, Any], database: str, user: 
             yield from marten_projections.check_stalled_projections(f"{where}, schema {schema}", rows)
 
 
-def check_leaks_and_projections(host: str, pools: dict[str, Any]) -> Iterator[Finding]:
+def check_pooled_connections(host: str, pools: dict[str, Any]) -> Iterator[Finding]:
     """Yield findings for leaked session state and stalled projections, using the local pools. Raises OperationError."""
     with connect_console(pools["socket"], pools["user"], CONNECT_SECONDS) as console:
         found = parse_pools(console.query("SHOW POOLS"))

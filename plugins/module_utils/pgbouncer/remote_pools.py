@@ -57,7 +57,7 @@ class RemotePools:
         self._before = {
             name: list_paused_databases(one.query("SHOW DATABASES")) for name, one in self._consoles.items()
         }
-        self.ended: dict[str, tuple[str, ...]] = {}
+        self.killed_databases: dict[str, tuple[str, ...]] = {}
 
     def _connect(self, name: str) -> Connection:
         try:
@@ -78,15 +78,17 @@ class RemotePools:
         for attempt in attempts.values():
             attempt.join(deadline.remaining)
         problems = [
-            f"{name}: {attempt.explain_failure(seconds)}" for name, attempt in attempts.items() if not attempt.succeeded
+            f"{name}: {attempt.explain_failure(seconds)}"
+            for name, attempt in attempts.items()
+            if not attempt.has_succeeded
         ]
         if problems:
             for attempt in attempts.values():
                 attempt.cancel()
             self.resume()
             raise OperationError("Could not pause the pools on " + "; ".join(problems))
-        self.ended = {name: attempt.ended for name, attempt in attempts.items()}
-        return {name: attempt.took for name, attempt in attempts.items()}
+        self.killed_databases = {name: attempt.killed_databases for name, attempt in attempts.items()}
+        return {name: attempt.seconds_taken for name, attempt in attempts.items()}
 
     def resume(self, *, renew: bool = False) -> None:
         """Resume all pools over new console connections, because the old ones may still be blocked in PAUSE. Raises OperationError.
@@ -130,9 +132,9 @@ class _PauseThread(threading.Thread):
         super().__init__(daemon=True)
         self._console = console
         self._error = ""
-        self.succeeded = False
-        self.took = 0.0
-        self.ended: tuple[str, ...] = ()
+        self.has_succeeded = False
+        self.seconds_taken = 0.0
+        self.killed_databases: tuple[str, ...] = ()
         self._canceled = threading.Event()
 
     def cancel(self) -> None:
@@ -148,12 +150,12 @@ class _PauseThread(threading.Thread):
         """Pause the pools and record the result."""
         begun = time.monotonic()
         try:
-            self.ended = pause_all_pools(self._run_command)
+            self.killed_databases = pause_all_pools(self._run_command)
         except OperationError as error:
             self._error = str(error)
             return
-        self.took = round(time.monotonic() - begun, 3)
-        self.succeeded = True
+        self.seconds_taken = round(time.monotonic() - begun, 3)
+        self.has_succeeded = True
 
     def explain_failure(self, seconds: float) -> str:
         """Return the reason the pause failed."""

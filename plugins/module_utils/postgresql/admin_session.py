@@ -62,7 +62,7 @@ def connect_local(params: Mapping[str, Any], database: str = "postgres", **setti
 
 
 @contextlib.contextmanager
-def open_session(
+def open_admin_session(
     params: Mapping[str, Any], database: str, changes: list[str], check_mode: bool = False
 ) -> Iterator[AdminSession]:
     """Yield a session on the local server. Raises OperationError."""

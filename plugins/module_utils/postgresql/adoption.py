@@ -51,7 +51,7 @@ class DebianCluster:
     data_dir: str
 
     @property
-    def is_online(self) -> bool:
+    def is_running_primary(self) -> bool:
         """Whether the server is running and is not a standby."""
         return self.status == "online"
 

@@ -90,7 +90,7 @@ WHERE a.name = %s AND NOT trusted AND (n.oid = extnamespace OR nspname = coalesc
 ORDER BY 1"""
 
 
-def is_awaiting_restart(name: str, not_loaded: Collection[str]) -> bool:
+def needs_unloaded_library(name: str, not_loaded: Collection[str]) -> bool:
     """Return whether an extension needs a library that is declared but not loaded. An unknown one may need any unknown library."""
     if name in CATALOG:
         return (CATALOG[name].preload or name) in not_loaded
@@ -105,7 +105,7 @@ def plan_extension_changes(
     for name in database.get("extensions") or ():
         extension, row, quoted = CATALOG.get(name, Extension()), rows.get(name), quote_identifier(name)
         subject = f"extension {name} in {database['name']}"
-        if is_awaiting_restart(name, not_loaded):
+        if needs_unloaded_library(name, not_loaded):
             continue
         if not row:
             yield SqlChange(

@@ -8,7 +8,7 @@ import os
 from .settings import ESSENTIAL_LIBRARIES
 
 
-def list_essential_preloads(bin_dir: str) -> str:
+def format_required_preload_libraries(bin_dir: str) -> str:
     """Return shared_preload_libraries, limited to the essential libraries that are installed."""
     directory = os.path.join(os.path.dirname(bin_dir), "lib")
     return ",".join(name for name in ESSENTIAL_LIBRARIES if os.path.exists(f"{directory}/{name}.so"))

@@ -50,7 +50,7 @@ END $$
 """
 
 
-def read_long_exclusive_locks(connection: Connection) -> Locks:
+def read_long_held_advisory_locks(connection: Connection) -> Locks:
     """Return the exclusive locks that outlast ordinary transactions on a server. Raises SqlError."""
     rows = connection.fetch_rows(_LOCKS_QUERY)
     if not all(lasts for _database, _keys, lasts in rows):

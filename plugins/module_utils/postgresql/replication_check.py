@@ -12,10 +12,10 @@ from .client import SqlClient, build_tls_parameters
 from .replication_reader import read_server_states
 from .replication_rules import (
     ExpectedReplication,
-    Thresholds,
+    ReplicationThresholds,
+    build_patroni_unreachable_findings,
     check_replication,
     find_primary,
-    report_unreachable_patroni,
     summarize_servers,
 )
 from .replication_state import has_unreplayed_wal, mark_stalled_replicas, parse_patroni_view
@@ -34,7 +34,7 @@ THRESHOLD_TYPES = {
 def get_default_thresholds():
     """Return the default warning and critical thresholds, keyed by option name."""
     return {
-        f"{name}_{severity}": getattr(Thresholds(), name)[position]
+        f"{name}_{severity}": getattr(ReplicationThresholds(), name)[position]
         for name in THRESHOLD_TYPES
         for position, severity in enumerate(("warning", "critical"))
     }
@@ -105,7 +105,7 @@ def parse_thresholds(params):
     for name, (warning, critical) in pairs.items():
         if critical < warning:
             raise ValueError(f"{name}_critical is {critical}, but must be at least {name}_warning ({warning}).")
-    return Thresholds(**pairs)
+    return ReplicationThresholds(**pairs)
 
 
 def fetch_patroni_cluster(params):
@@ -116,10 +116,10 @@ def fetch_patroni_cluster(params):
             client = PatroniClient(url, params["ca_cert"], params["client_cert"], params["timeout"])
             cluster, config = client.get("/cluster"), client.get("/config")
         except PatroniError as error:
-            errors[url] = error.found
+            errors[url] = error.problem
             continue
-        return parse_patroni_view(cluster, config), report_unreachable_patroni(errors, answered=True)
-    return None, report_unreachable_patroni(errors, answered=False)
+        return parse_patroni_view(cluster, config), build_patroni_unreachable_findings(errors, answered=True)
+    return None, build_patroni_unreachable_findings(errors, answered=False)
 
 
 def build_sql_clients(params, patroni):

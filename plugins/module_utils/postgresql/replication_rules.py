@@ -30,7 +30,7 @@ SYNCHRONOUS_ROLES = {"on": "sync_standby", "quorum": "quorum_standby"}
 
 
 @dataclass(frozen=True)
-class Thresholds:
+class ReplicationThresholds:
     """Thresholds as inclusive (warning, critical) pairs."""
 
     lag_bytes: tuple[int, int] = (16 * MEBIBYTE, 256 * MEBIBYTE)
@@ -100,13 +100,13 @@ def check_replication(
     servers: Sequence[ServerState],
     patroni: PatroniClusterView | None,
     declared: ExpectedReplication,
-    limits: Thresholds | None = None,
+    limits: ReplicationThresholds | None = None,
 ) -> list[Finding]:
     """Return a finding for each failed check, most severe first.
 
     patroni is None if Patroni is unreachable or does not manage the cluster. Raises OperationError for malformed settings.
     """
-    limits = limits or Thresholds()
+    limits = limits or ReplicationThresholds()
     findings = [*_check_reachability(servers), *_check_single_primary(servers, patroni)]
     if patroni is not None:
         findings += _check_patroni_members(patroni, declared, servers)
@@ -125,7 +125,7 @@ def check_replication(
     return sort_by_severity(findings)
 
 
-def report_unreachable_patroni(errors: Mapping[str, str], *, answered: bool) -> list[Finding]:
+def build_patroni_unreachable_findings(errors: Mapping[str, str], *, answered: bool) -> list[Finding]:
     """Return a finding for each failed Patroni URL. These are only warnings if another URL responded."""
     severity = "warning" if answered else "critical"
     return [_build_finding("patroni_reachable", severity, url, error, "a response") for url, error in errors.items()]
@@ -165,7 +165,8 @@ def list_replica_names(
     primary: ServerState, servers: Sequence[ServerState], patroni: PatroniClusterView | None
 ) -> list[str]:
     """Return the names of all expected replicas: the given servers in order, then any other Patroni members."""
-    names = [one.name for one in (*servers, *(patroni.cluster.members if patroni else ()))]
+    names = [server.name for server in servers]
+    names += [member.name for member in patroni.cluster.members] if patroni else []
     return [name for name in dict.fromkeys(names) if name != primary.name]
 
 
@@ -235,7 +236,7 @@ def _check_patroni_members(
                 "not in the Patroni cluster",
                 "all inventory members are in the cluster",
             )
-    reported = {server.name for server in servers if _list_restart_settings(server)}
+    reported = {server.name for server in servers if _list_pending_restart_settings(server)}
     for member in patroni.cluster.members:
         if declared.members and member.name not in declared.members:
             found = "in the Patroni cluster but not in the inventory"
@@ -259,7 +260,10 @@ def _check_standby_leader(leader: ServerState, patroni: PatroniClusterView | Non
 
 
 def _check_replicas(
-    primary: ServerState, servers: Sequence[ServerState], patroni: PatroniClusterView | None, limits: Thresholds
+    primary: ServerState,
+    servers: Sequence[ServerState],
+    patroni: PatroniClusterView | None,
+    limits: ReplicationThresholds,
 ) -> Iterator[Finding]:
     timelines = {member.name: member.timeline for member in patroni.cluster.members} if patroni else {}
     reporting = {member.name for member in patroni.cluster.members if member.is_reporting_replica} if patroni else set()
@@ -389,7 +393,7 @@ def _list_failover_slots(
     return {*map(to_slot_name, members), *(patroni.slots if patroni else ()), *(declared.logical_slots or ())}
 
 
-def _check_slots(server: ServerState, copies: Collection[str], limits: Thresholds) -> Iterator[Finding]:
+def _check_slots(server: ServerState, copies: Collection[str], limits: ReplicationThresholds) -> Iterator[Finding]:
     for slot in server.slots:
         where, is_copy = f"{server.name}, slot {slot.name}", slot.name in copies
         # slot_missing reports an invalidated copy of a logical slot.
@@ -439,7 +443,7 @@ def _check_logical_slots(
             )
 
 
-def _check_archiver(primary: ServerState, limits: Thresholds) -> Iterator[Finding]:
+def _check_archiver(primary: ServerState, limits: ReplicationThresholds) -> Iterator[Finding]:
     archiver = primary.archiver
     if not archiver.enabled:
         yield _build_finding("archiving_off", "info", primary.name, "archive_mode off", "on")
@@ -453,7 +457,7 @@ def _check_archiver(primary: ServerState, limits: Thresholds) -> Iterator[Findin
     )
 
 
-def _check_transaction_ages(primary: ServerState, limits: Thresholds) -> Iterator[Finding]:
+def _check_transaction_ages(primary: ServerState, limits: ReplicationThresholds) -> Iterator[Finding]:
     for rule, ages in (("xid_age", primary.xid_ages), ("multixact_age", primary.multixact_ages)):
         for database, age in ages.items():
             where = f"{primary.name}, database {database}"
@@ -468,7 +472,7 @@ def _check_transaction_ages(primary: ServerState, limits: Thresholds) -> Iterato
     )
 
 
-def _list_restart_settings(server: ServerState) -> list[str]:
+def _list_pending_restart_settings(server: ServerState) -> list[str]:
     # A promoted server keeps its recovery target settings until it restarts, but they have no effect on a primary.
     return [name for name in server.pending_restart if not (server.is_primary and name.startswith("recovery_target"))]
 
@@ -481,7 +485,7 @@ def _check_server_health(server: ServerState) -> Iterator[Finding]:
         )
     if server.replay_paused:
         yield _build_finding("replay_paused", "warning", server.name, "replay is paused", "replay is running")
-    waiting = _list_restart_settings(server)
+    waiting = _list_pending_restart_settings(server)
     if waiting:
         yield _build_finding("pending_restart", "warning", server.name, ", ".join(waiting), "no pending restart")
     for database, failures in server.checksum_failures.items():

@@ -95,31 +95,33 @@ class DeclaredRolesAndDatabases:
 class RevocationPolicy:
     """Split revocations into approved ones and those `pending` operator confirmation. Roles in `spared` are exempt."""
 
-    recorded: frozenset[ManagedScope]
-    confirmed: bool
-    spared: Collection[str] = ()
-    pending: list[Revocation] = field(default_factory=list)
+    recorded_scopes: frozenset[ManagedScope]
+    is_confirmed: bool
+    exempt_roles: Collection[str] = ()
+    unconfirmed_revocations: list[Revocation] = field(default_factory=list)
 
     def filter_approved_changes(self, revocations: Iterable[Revocation]) -> Iterator[SqlChange]:
         """Yield the changes to apply."""
         for one in revocations:
-            if one.role in self.spared:
+            if one.role in self.exempt_roles:
                 continue
-            if self.confirmed or one.grant in self.recorded or self.recorded.issuperset(one.scopes):
+            if self.is_confirmed or one.grant in self.recorded_scopes or self.recorded_scopes.issuperset(one.scopes):
                 yield one.change
             else:
-                self.pending.append(one)
+                self.unconfirmed_revocations.append(one)
 
-    def plan_saving_managed_scopes(self, declared: DeclaredRolesAndDatabases) -> Iterator[SqlChange]:
+    def plan_scope_record_update(self, declared: DeclaredRolesAndDatabases) -> Iterator[SqlChange]:
         """Yield the change to the record, after all revocations have been through `filter_approved_changes`."""
-        unconfirmed = {scope for one in self.pending for scope in (*one.scopes, one.grant)} - self.recorded
+        unconfirmed = {
+            scope for one in self.unconfirmed_revocations for scope in (*one.scopes, one.grant)
+        } - self.recorded_scopes
         dormant = {
             scope
-            for scope in self.recorded
-            if scope[0] == "grant" and (scope[3] in self.spared or not _is_managed_grant(declared, scope))
+            for scope in self.recorded_scopes
+            if scope[0] == "grant" and (scope[3] in self.exempt_roles or not _is_managed_grant(declared, scope))
         }
         scopes = (declared.list_managed_scopes() - unconfirmed) | dormant
-        if scopes != self.recorded:
+        if scopes != self.recorded_scopes:
             value = quote_literal(json.dumps(sorted(scopes), separators=(",", ":")))
             yield SqlChange(
                 "record the managed roles and databases",
@@ -127,9 +129,7 @@ class RevocationPolicy:
             )
 
 
-def parse_saved_managed_scopes(
-    settings: Mapping[tuple[str, str], Mapping[str, str]], user: str
-) -> frozenset[ManagedScope]:
+def parse_recorded_scopes(settings: Mapping[tuple[str, str], Mapping[str, str]], user: str) -> frozenset[ManagedScope]:
     """Return the recorded scopes, given the result of parse_stored_defaults and the name of the superuser."""
     return frozenset(map(tuple, json.loads(settings.get((RECORD_DATABASE, user), {}).get(RECORD, "[]"))))
 

@@ -174,7 +174,9 @@ def normalize_value(setting: SettingDefinition, value: Any) -> str | float:
     """Normalize a value for comparison, as either a number in the setting's base unit or a string."""
     text = ("on" if value else "off") if isinstance(value, bool) else str(value)
     if setting.kind in ("integer", "real") and (match := NUMBER.match(text)):
-        number = _parse_number(match["number"], setting.kind) * (_get_unit_factor(match["unit"], setting.unit) or 1)
+        number = _parse_number(match["number"], setting.kind) * (
+            _get_unit_conversion_factor(match["unit"], setting.unit) or 1
+        )
         # pg_settings shows six significant digits.
         return round(number) if setting.kind == "integer" else float(f"{number:g}")
     if setting.kind in ("bool", "enum") and _is_bool(text):
@@ -206,7 +208,7 @@ def _validate_number(setting: SettingDefinition, text: str) -> str:
         return f"but must be a number{_format_unit_hint(setting)}{_format_range_hint(setting)}"
     number = _parse_number(match["number"], setting.kind)
     if match["unit"]:
-        factor = _get_unit_factor(match["unit"], setting.unit)
+        factor = _get_unit_conversion_factor(match["unit"], setting.unit)
         if factor is None:
             return f"but the unit {match['unit']!r} is invalid. Expected a number{_format_unit_hint(setting)}{_format_range_hint(setting)}"
         number *= factor
@@ -237,7 +239,7 @@ def _parse_base_unit(unit: str) -> tuple[Mapping[str, int], float] | None:
     return None
 
 
-def _get_unit_factor(unit: str, base: str) -> float | None:
+def _get_unit_conversion_factor(unit: str, base: str) -> float | None:
     found = _parse_base_unit(base)
     if found is None or unit not in found[0]:
         return None

@@ -68,7 +68,7 @@ class TemporaryRoleScope:
     relations: str = ""
     privileges: Sequence[str] = READ
     role: str = ""
-    skips_triggers: bool = False
+    may_disable_triggers: bool = False
 
     @property
     def app_role_query(self) -> str:
@@ -128,7 +128,7 @@ def _build_create_role_sql(name: str, scope: TemporaryRoleScope, then: str) -> s
           EXECUTE format('GRANT %s ON %s TO {name}', missing.privilege, missing.relation);
         END IF;
       END LOOP;
-      {f"GRANT SET ON PARAMETER session_replication_role TO {name};" if scope.skips_triggers else ""}
+      {f"GRANT SET ON PARAMETER session_replication_role TO {name};" if scope.may_disable_triggers else ""}
       {then}
     END"""
     # Dollar quoting would not be safe, because the application chooses the names in the scope.

@@ -23,7 +23,7 @@ def read_link_target(data: str, name: str = "pg_wal") -> str:
     return os.path.normpath(os.path.join(data, os.readlink(path))) if os.path.islink(path) else ""
 
 
-def is_configured_wal_dir(wal: str, wal_dir: str) -> bool:
+def is_wal_dir_or_copy(wal: str, wal_dir: str) -> bool:
     """Return whether a path is the configured WAL directory or a preserved copy of it."""
     return bool(wal_dir) and (wal == wal_dir or wal.startswith(f"{wal_dir}."))
 
@@ -103,7 +103,7 @@ def create_wal_directory(data: str, wal_dir: str, uid: int = -1, gid: int = -1) 
 
 def _require_configured_wal_dir(data: str, wal: str, wal_dir: str) -> None:
     """Raise OperationError unless wal is the configured WAL directory. The PostgreSQL user can point the symlink anywhere."""
-    if not is_configured_wal_dir(wal, wal_dir):
+    if not is_wal_dir_or_copy(wal, wal_dir):
         raise OperationError(
             f"pg_wal in {data} points to {wal}, but patroni_wal_dir is {wal_dir or 'not set'}",
             "Neither the symlink nor its target was changed. Correct patroni_wal_dir, or remove both manually",

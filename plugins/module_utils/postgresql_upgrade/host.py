@@ -131,7 +131,7 @@ class UpgradeHost:
         if not is_recorded and os.path.exists(new) and os.listdir(new):
             found.append(f"{new} contains unrelated data. Move or rename the directory")
         wal = wal_directory.read_link_target(old)
-        if wal and not wal_directory.is_configured_wal_dir(wal, self.paths.wal_dir):
+        if wal and not wal_directory.is_wal_dir_or_copy(wal, self.paths.wal_dir):
             found.append(f"pg_wal in {old} points to {wal}. Set patroni_wal_dir to match")
         parent = find_existing_parent(new)
         if not copy_bytes and (os.path.ismount(old) or os.stat(old).st_dev != os.stat(parent).st_dev):

@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 
 from ..errors import OperationError
 from ..postgresql import unprivileged
-from ..postgresql.libraries import list_essential_preloads
+from ..postgresql.libraries import format_required_preload_libraries
 from . import post_upgrade, prerequisites, queries
 from .planning import run_pg_upgrade
 from .server import PORT, PostgresServer, initialize_cluster
@@ -50,7 +50,7 @@ def rehearse_upgrade(
     old.stop()
     work = os.path.dirname(new.data_dir)
     initialize_cluster(old.read_control_data(), new, {})
-    carried = {**facts["carried"], "shared_preload_libraries": list_essential_preloads(new.bin_dir)}
+    carried = {**facts["carried"], "shared_preload_libraries": format_required_preload_libraries(new.bin_dir)}
     start = time.monotonic()
     run_pg_upgrade(old, new, carried, work, jobs)
     upgraded = time.monotonic()

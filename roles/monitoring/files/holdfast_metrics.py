@@ -253,7 +253,7 @@ class ComponentReaders:
         """Return the responding member and latency for each port on this balancer."""
         options = self._settings["balancer"]["routes"]
         probe = RouteProber(options)
-        return [probe.probe((self._settings["host"], port))[0] for port in options["ports"]]
+        return [probe.probe_port((self._settings["host"], port))[0] for port in options["ports"]]
 
     def read_postgresql_state(self) -> Any:
         """Return the state of this host's server."""
@@ -279,7 +279,7 @@ class ComponentReaders:
     def has_fencing_vote(self) -> bool:
         """Return whether this host votes to power the primary's host off."""
         if self._keys is None:
-            with open(agent.CONFIG, encoding="utf-8") as stream:
+            with open(agent.CONFIG_PATH, encoding="utf-8") as stream:
                 self._keys = agent.connect_to_etcd_keyspace(yaml.safe_load(stream), QUERY_SECONDS)
         try:
             return self._keys.get(fencing.VOTES + self._settings["host"]) is not None

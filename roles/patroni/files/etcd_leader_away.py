@@ -18,8 +18,8 @@ from typing import Any
 import yaml
 from ansible_collections.holdfast.persistence.plugins.module_utils.errors import OperationError
 from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.client import (
-    ConnectionOptions,
     EtcdClient,
+    EtcdConnectionOptions,
     EtcdError,
 )
 from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.leadership import transfer_leadership
@@ -74,7 +74,9 @@ def wake_patroni_peers(config: Mapping[str, Any]) -> None:
 def connect_to_etcd(host: str, store: Mapping[str, Any], password: str) -> EtcdClient:
     """Log in to one etcd member as root, because auth tokens are specific to each member. Raises EtcdError."""
     url = f"{store.get('protocol', 'https')}://{host}"
-    client = EtcdClient(ConnectionOptions((url,), store["cacert"], store["cert"], "root", password, REQUEST_SECONDS))
+    client = EtcdClient(
+        EtcdConnectionOptions((url,), store["cacert"], store["cert"], "root", password, REQUEST_SECONDS)
+    )
     client.log_in()
     return client
 
@@ -98,7 +100,7 @@ def main() -> int:
     triggered = os.path.lexists(TRIGGER)
     if triggered:
         os.unlink(TRIGGER)
-    with open(agent.CONFIG, encoding="utf-8") as stream:
+    with open(agent.CONFIG_PATH, encoding="utf-8") as stream:
         config = yaml.safe_load(stream)
     try:
         if not is_patroni_leader(create_patroni_client(config), TRIGGER_SECONDS if triggered else 0):

@@ -107,7 +107,7 @@ class FencingAgent:
 
     def __init__(self, settings: dict[str, Any]) -> None:
         self._settings = settings
-        with open(agent.CONFIG, encoding="utf-8") as stream:
+        with open(agent.CONFIG_PATH, encoding="utf-8") as stream:
             self._config = yaml.safe_load(stream)
         self._name = str(self._config["name"])
         self._state = fencing.FencingState()
@@ -162,7 +162,7 @@ class FencingAgent:
         if not self._lease or not keys.renew_lease(self._lease):
             self._lease = keys.grant_lease(VOTE_SECONDS)
         keys.put(fencing.VOTES + self._name, leader.lease, self._lease)
-        return {name: entry.value for name, entry in keys.list(fencing.VOTES).items()}
+        return {name: entry.value for name, entry in keys.get_by_prefix(fencing.VOTES).items()}
 
     def _handle_unreachable_leader(self, leader: fencing.LeaderLease) -> None:
         keys = self._connect_to_etcd()
@@ -170,7 +170,7 @@ class FencingAgent:
         urls = {name: url for name, url in agent.read_api_urls(keys).items() if name != leader.name}
         own_first = sorted(urls, key=lambda name: name != self._name)
         view = agent.fetch_cluster_view(self._config, [urls[name] for name in own_first], REQUEST_SECONDS)
-        if reason := fencing.find_fencing_blocker(view.cluster, self._name, leader, view.synchronous, votes):
+        if reason := fencing.find_fencing_blocker(view.cluster, self._name, leader, view.is_synchronous_mode, votes):
             self._log_if_changed(f"{leader.name} is unreachable but will not be fenced: {reason}")
             return
         # Keep the token until it expires, whatever the outcome, so that the same leader is not fenced repeatedly.

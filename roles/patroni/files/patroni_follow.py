@@ -28,7 +28,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.host.agents.r
 )
 from ansible_collections.holdfast.persistence.plugins.module_utils.host.polling import iterate_attempts
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni import agent
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.follow import (
+from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.primary_conninfo import (
     find_passfile,
     replace_passfile_address,
     rewrite_primary_conninfo,
@@ -119,7 +119,7 @@ def clean_up_replication_slots(server: Mapping[str, Any], keys: Keyspace) -> Non
         config = keys.get("config")
         if config is None:
             return
-        recreate, drop = plan_slot_cleanup(slots, keys.list(agent.MEMBERS), json.loads(config.value))
+        recreate, drop = plan_slot_cleanup(slots, keys.get_by_prefix(agent.MEMBERS), json.loads(config.value))
         for name in recreate:
             recreate_slot(connection, name)
             print(f"recreated the invalidated replication slot {name}", flush=True)
@@ -168,7 +168,7 @@ class LeaderWatcher:
         try:
             if self._keys is None:
                 # Certificates and passwords may have been rotated.
-                with open(agent.CONFIG, encoding="utf-8") as stream:
+                with open(agent.CONFIG_PATH, encoding="utf-8") as stream:
                     self._config = yaml.safe_load(stream)
                 self._keys = agent.connect_to_etcd_keyspace(self._config, REQUEST_SECONDS)
             with self._keys.watch(agent.LEADER, IDLE_SECONDS) as changes:

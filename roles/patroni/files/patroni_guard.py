@@ -359,9 +359,9 @@ class GuardBase:
 
     def _read_patroni_config(self) -> dict[str, Any]:
         """Return Patroni's configuration, rereading it only after a change so that a hung disk does not block the guard."""
-        changed = os.stat(agent.CONFIG).st_mtime_ns
+        changed = os.stat(agent.CONFIG_PATH).st_mtime_ns
         if changed != self._config_time:
-            with open(agent.CONFIG, encoding="utf-8") as stream:
+            with open(agent.CONFIG_PATH, encoding="utf-8") as stream:
                 self._config = yaml.safe_load(stream)
             self._config_time = changed
             self._keys = None
@@ -464,7 +464,7 @@ class Guard(GuardBase):
         others = [url for name, url in agent.read_api_urls(keys).items() if name != self._member_name]
         view = agent.fetch_cluster_view(self._config, others, REQUEST_SECONDS)
         return guard.find_step_down_blocker(
-            view.cluster, self._member_name, view.synchronous, set(keys.list(UNHEALTHY)), token
+            view.cluster, self._member_name, view.is_synchronous_mode, set(keys.get_by_prefix(UNHEALTHY)), token
         )
 
     def _step_down(self, verdict: guard.HealthVerdict, keys: Keyspace) -> None:

@@ -22,7 +22,7 @@ from typing import Any
 import yaml
 from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.client import EtcdError
 from ansible_collections.holdfast.persistence.plugins.module_utils.host.polling import Deadline, wait_until
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni import agent, freshness, wal
+from ansible_collections.holdfast.persistence.plugins.module_utils.patroni import agent, outdated_data, wal
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.rest import PatroniClient, PatroniError
 
 SETTINGS = "/etc/holdfast/patroni-start-check.json"
@@ -95,11 +95,11 @@ def find_start_blocker(config: Mapping[str, Any], peers: Mapping[str, str], data
     peers contains the REST API URL of every other member, by name.
     """
     name, (system, state) = config["name"], data.read_pg_control()
-    own = wal.read_wal_end_position(data.path / "pg_wal") if system else freshness.WalPosition()
+    own = wal.read_wal_end_position(data.path / "pg_wal") if system else outdated_data.WalPosition()
     keys = agent.connect_to_etcd_keyspace(config, REQUEST_SECONDS)
-    entries = keys.list("")
+    entries = keys.get_by_prefix("")
     values = {key: entry.value for key, entry in entries.items()}
-    records, leader = freshness.parse_dcs_state(values), values.get(agent.LEADER, "")
+    records, leader = outdated_data.parse_dcs_state(values), values.get(agent.LEADER, "")
     if records.is_lost and POSITIONS + name not in values:
         keys.put(POSITIONS + name, json.dumps(own), keys.grant_lease(LEASE_SECONDS))
     # Patroni promotes neither an empty member nor one with another cluster's data.
@@ -121,12 +121,12 @@ def find_start_blocker(config: Mapping[str, Any], peers: Mapping[str, str], data
             zip(peers, workers.map(lambda url: query_patroni_member(config, url), peers.values()), strict=True)
         )
     published = {
-        peer: freshness.WalPosition(*json.loads(values[POSITIONS + peer]))
+        peer: outdated_data.WalPosition(*json.loads(values[POSITIONS + peer]))
         for peer in peers
         if POSITIONS + peer in values
     }
-    positions = {peer: freshness.parse_wal_position(states[peer], system) or published.get(peer) for peer in peers}
-    reason = freshness.find_election_blocker(
+    positions = {peer: outdated_data.parse_wal_position(states[peer], system) or published.get(peer) for peer in peers}
+    reason = outdated_data.find_election_blocker(
         name, own, state == SHUT_DOWN or data.has_crashed_as_primary(), records, positions
     )
     if reason and leader == name:
@@ -137,7 +137,7 @@ def find_start_blocker(config: Mapping[str, Any], peers: Mapping[str, str], data
 
 def main() -> int:
     """Return 0 if Patroni may start, or 1 if it still may not after WAIT_SECONDS."""
-    paths = sys.argv[1:] or (agent.CONFIG, SETTINGS)
+    paths = sys.argv[1:] or (agent.CONFIG_PATH, SETTINGS)
     config, settings = (yaml.safe_load(Path(path).read_text(encoding="utf-8")) for path in paths)
     signal.signal(signal.SIGTERM, lambda _signal, _frame: sys.exit(1))
     data, override = DataDirectory(config["postgresql"]["data_dir"]), Path(settings["run_dir"], OVERRIDE)

@@ -23,11 +23,11 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.haproxy.runti
 from ansible_collections.holdfast.persistence.plugins.module_utils.haproxy.stats import list_up_servers, parse_stats
 from ansible_collections.holdfast.persistence.plugins.module_utils.host.polling import Deadline
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.rest import PatroniClient, PatroniError
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.hold import (
-    CONFIG,
+from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.auto_resume import (
+    CONFIG_PATH,
     DEMOTION_SECONDS,
     PAUSE_MARKER,
-    REPORT,
+    REPORT_PATH,
     PausedPoolAction,
     choose_paused_pool_action,
     is_running_primary,
@@ -204,7 +204,7 @@ def begin_pool_pause(pools: LocalPools, config: dict[str, Any], report: dict[str
     armed, held = Deadline(config["arm"]), Deadline(config["hold"])
     if config["arm"] > 0:
         report["state"] = "armed"
-        write_json(REPORT, report)
+        write_json(REPORT_PATH, report)
         notify_systemd_ready()
         return Deadline(config["hold"]) if pools.wait_until_paused(armed) else None
     try:
@@ -214,7 +214,7 @@ def begin_pool_pause(pools: LocalPools, config: dict[str, Any], report: dict[str
             f"timed out after {config['pause_timeout']:g} s with active connections: {pools.describe_busy_pools()} ({error})"
         ) from error
     report.update(state="paused", pause_took=round(held.elapsed, 3))
-    write_json(REPORT, report)
+    write_json(REPORT_PATH, report)
     notify_systemd_ready()
     return held
 
@@ -245,7 +245,7 @@ def resume_paused_pools() -> int:
     """Resume any pools left paused by a hold, and return the exit status."""
     if not os.path.exists(PAUSE_MARKER):
         return 0
-    with open(CONFIG, encoding="utf-8") as config, open(PAUSE_MARKER, encoding="utf-8") as mark:
+    with open(CONFIG_PATH, encoding="utf-8") as config, open(PAUSE_MARKER, encoding="utf-8") as mark:
         pools, before = LocalPools(json.load(config)), json.load(mark)
     try:
         if pools.resume(before):
@@ -262,7 +262,7 @@ def main() -> int:
     if sys.argv[1:] == ["--release"]:
         return resume_paused_pools()
     signal.signal(signal.SIGTERM, handle_sigterm)
-    with open(CONFIG, encoding="utf-8") as stream:
+    with open(CONFIG_PATH, encoding="utf-8") as stream:
         config = json.load(stream)
     report: dict[str, Any] = {"run": config["run"], "state": "refused", "reason": "", "seconds": 0.0, "pause_took": 0.0}
     status = 0
@@ -271,7 +271,7 @@ def main() -> int:
     except (OperationError, PatroniError) as error:
         report.update(state="refused", reason=str(error))
         status = 1
-    write_json(REPORT, report)
+    write_json(REPORT_PATH, report)
     print(f"{report['state']} after {report['seconds']} s: {report['reason']}")
     return status
 

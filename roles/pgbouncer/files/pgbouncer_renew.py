@@ -22,7 +22,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.host.polling 
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.local_console import (
     connect_console,
 )
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.renew import recycle_server_connections
+from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.reconnect import recycle_server_connections
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.client import (
     Connection,
     SqlClient,

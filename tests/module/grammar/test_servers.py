@@ -27,7 +27,7 @@ import valkey
 import yaml
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.scheduling.context import BackupContext
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.storage import offsite
-from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.client import ConnectionOptions, EtcdClient
+from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.client import EtcdClient, EtcdConnectionOptions
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import command_options
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.sql import quote_identifier
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import Endpoint
@@ -323,13 +323,13 @@ def test_etcd(host: Host, etcd: subprocess.Popen[bytes]) -> None:
     assert host.given["etcd_extra_environment"].items() <= environment.items()
     assert Path(host.given["etcd_data_dir"], "member").is_dir()
     user = host.given["extra_etcd_user"]
-    connection = ConnectionOptions(
+    connection = EtcdConnectionOptions(
         (host.plan["etcd"]["client_url"],), *host.tls, username=user["name"], password=user["password"]
     )
     key = base64.b64encode(f"{user['permissions'][0]['prefix']}key".encode()).decode()
     client = EtcdClient(connection)
     client.log_in()
-    assert "header" in client.request("/v3/kv/put", {"key": key, "value": key})
+    assert "header" in client.send_request("/v3/kv/put", {"key": key, "value": key})
 
 
 def test_patroni_and_postgresql(host: Host, postgresql: Callable[..., psycopg.Connection[Any]]) -> None:

@@ -20,7 +20,7 @@ def test_invalidated_and_leftover_slots_are_cleaned_up(monkeypatch: pytest.Monke
     with run_cluster(("n1", "n2"), (17, 17), wal_level="logical") as cluster:
         if USER != "postgres":
             cluster.query("n1", "CREATE ROLE postgres LOGIN SUPERUSER")
-        monkeypatch.setattr(program.agent, "CONFIG", cluster.rest("n1")["config_file"])
+        monkeypatch.setattr(program.agent, "CONFIG_PATH", cluster.rest("n1")["config_file"])
         follower = program.LeaderWatcher({"host": str(cluster.directory / "n1"), "port": cluster.ports["n1"][0]})
 
         def configure(**config: object) -> None:

@@ -39,7 +39,7 @@ def test_locks_of_sessions_and_of_lasting_transactions_are_found(cluster):
         lasting.execute("BEGIN; SELECT pg_advisory_xact_lock(822875848)")
         # At each look this holder's transaction has just begun, as an ordinary one's has.
         asking.execute("SELECT pg_advisory_lock(4)")
-        assert lock_delay.read_long_exclusive_locks(asking) == LOCKS
+        assert lock_delay.read_long_held_advisory_locks(asking) == LOCKS
 
 
 def test_locks_outlast_a_promotion_and_go_by_themselves(standby):
@@ -48,7 +48,7 @@ def test_locks_outlast_a_promotion_and_go_by_themselves(standby):
     standby.wait(FREE)
     assert run_module("_postgresql_lock_delay", desired)["kept"] == 3
     with standby.client.connect() as asking:
-        assert lock_delay.read_long_exclusive_locks(asking) == LOCKS
+        assert lock_delay.read_long_held_advisory_locks(asking) == LOCKS
     begun = time.monotonic()
     standby.query("SELECT pg_promote(false)")
     standby.wait("pg_try_advisory_xact_lock(822875848)")

@@ -212,7 +212,7 @@ def test_pause_disconnects_sessions_after_transactions_finish(tier, checked):
         shared.execute("COMMIT")
         thread.join()
         assert not failures
-        assert remote.ended["here"] == (SESSION,)
+        assert remote.killed_databases["here"] == (SESSION,)
         with pytest.raises(psycopg.OperationalError):
             session.execute("SELECT 3")
         # Who comes while it is paused waits, and is let in when it is over.

@@ -146,10 +146,10 @@ def test_probe_of_a_pool_without_a_server_times_out(tier, bouncer):
         "ca_cert": str(tier.certificates.ca), "client_cert": str(tier.certificates.pem),
     }  # fmt: skip
     asker = RouteProber(params)
-    assert asker.probe(("here", "pools"))[0]["member"] == "node1"
+    assert asker.probe_port(("here", "pools"))[0]["member"] == "node1"
     bouncer.console("PAUSE")
     try:
-        answer, _settings = asker.probe(("here", "pools"))
+        answer, _settings = asker.probe_port(("here", "pools"))
     finally:
         bouncer.console("RESUME")
     assert answer["error"] == "no server responded within 5 s"

@@ -10,7 +10,7 @@ import time
 from pathlib import Path
 from typing import Any
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.client import ConnectionOptions
+from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.client import EtcdConnectionOptions
 
 from support.servers.ports import free_ports
 from support.servers.postgresql_releases import unpack
@@ -81,9 +81,11 @@ class EtcdCluster:
         return subprocess.run(command, capture_output=True, text=True, check=False)
 
     @property
-    def connection(self) -> ConnectionOptions:
+    def connection(self) -> EtcdConnectionOptions:
         """How the collection's own client reaches the servers."""
-        return ConnectionOptions(tuple(self.clients.values()), str(self._tls.ca), str(self._tls.combined), timeout=5)
+        return EtcdConnectionOptions(
+            tuple(self.clients.values()), str(self._tls.ca), str(self._tls.combined), timeout=5
+        )
 
     def is_writable(self, seconds: int = 20) -> bool:
         """Return whether a write succeeds in time."""

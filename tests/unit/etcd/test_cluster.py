@@ -10,7 +10,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.cluster 
     Alarm,
     EtcdCluster,
     EtcdMember,
-    MemberStatus,
+    EtcdMemberStatus,
     check_health,
     cluster_to_dict,
     parse_alarms,
@@ -20,7 +20,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.cluster 
 from hypothesis import given
 from hypothesis import strategies as st
 
-UP = MemberStatus("3.5.16", "1", 2, 100, 100, 50, 20480, 16384)
+UP = EtcdMemberStatus("3.5.16", "1", 2, 100, 100, 50, 20480, 16384)
 
 
 def build_member(number, status=UP, **changes):

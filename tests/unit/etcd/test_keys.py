@@ -25,11 +25,11 @@ class FakeGateway:
         self.asked: list[tuple[str, dict]] = []
 
     @contextlib.contextmanager
-    def stream(self, path: str, body: dict, idle: float) -> Iterator[Iterator[dict]]:
+    def open_stream(self, path: str, body: dict, idle: float) -> Iterator[Iterator[dict]]:
         self.asked.append((path, body))
         yield iter(self._answers["watch"])
 
-    def request(self, path: str, body: dict) -> dict:
+    def send_request(self, path: str, body: dict) -> dict:
         self.asked.append((path, body))
         answer = self._answers[path.rsplit("/", 1)[1]]
         if isinstance(answer, Exception):
@@ -51,14 +51,14 @@ def test_key_is_read_with_its_lease() -> None:
 
 def test_missing_key_is_none_and_empty_prefix_has_no_entries() -> None:
     assert create_keyspace(FakeGateway(range={"header": {}})).get("leader") is None
-    assert create_keyspace(FakeGateway(range={})).list("members/") == {}
+    assert create_keyspace(FakeGateway(range={})).get_by_prefix("members/") == {}
 
 
 def test_listed_keys_are_relative_to_the_prefix() -> None:
     gateway = FakeGateway(
         range={"kvs": [{"key": encode("/service/lab/guard/sick/node1"), "value": encode("full"), "lease": "0"}]}
     )
-    assert create_keyspace(gateway).list("guard/sick/") == {"node1": KeyEntry("full")}
+    assert create_keyspace(gateway).get_by_prefix("guard/sick/") == {"node1": KeyEntry("full")}
     assert gateway.asked[0][1]["range_end"] == encode("/service/lab/guard/sick0")
 
 

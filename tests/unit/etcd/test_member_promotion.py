@@ -21,11 +21,11 @@ ALREADY_VOTING = EtcdError("db1", "etcdserver: can only promote a learner member
 
 def promote(responses: object) -> int:
     """Promote a learner, and return the number of requests."""
-    client = mock.Mock(request=mock.Mock(side_effect=responses))
+    client = mock.Mock(send_request=mock.Mock(side_effect=responses))
     etcd_member.apply_membership_change(
         client, MembershipChange("promote", "7", ""), DesiredMember("db2", "https://db2:2380", "voting"), 60
     )
-    return client.request.call_count
+    return client.send_request.call_count
 
 
 def test_promotion_is_retried_while_the_learner_lags() -> None:

@@ -10,7 +10,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.errors import
 from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.cluster import (
     EtcdCluster,
     EtcdMember,
-    MemberStatus,
+    EtcdMemberStatus,
 )
 from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.membership import (
     DesiredMember,
@@ -21,7 +21,7 @@ from ansible_collections.holdfast.persistence.plugins.modules import etcd_member
 from hypothesis import given
 from hypothesis import strategies as st
 
-UP = MemberStatus("3.5.16", "1", 2, 100, 100, 50, 20480, 16384)
+UP = EtcdMemberStatus("3.5.16", "1", 2, 100, 100, 50, 20480, 16384)
 
 
 def build_member(number, *, up=True, started=True, learner=False):
@@ -93,7 +93,7 @@ def test_learner_is_promoted_once():
 
 @pytest.mark.parametrize("spare", [0, 1])
 def test_removal_preserves_the_requested_fault_tolerance(spare):
-    asked = build_desired(3, "absent", spare=spare)
+    asked = build_desired(3, "absent", fault_tolerance=spare)
     if spare:
         with pytest.raises(OperationError, match="must tolerate losing 1 more"):
             plan_membership_changes(THREE, asked)
@@ -104,7 +104,7 @@ def test_removal_preserves_the_requested_fault_tolerance(spare):
 
 def test_last_voter_cannot_be_removed():
     with pytest.raises(OperationError, match="it is the last voting member"):
-        plan_membership_changes(EtcdCluster((build_member(1),)), build_desired(1, "absent", spare=0))
+        plan_membership_changes(EtcdCluster((build_member(1),)), build_desired(1, "absent", fault_tolerance=0))
 
 
 @given(st.lists(st.booleans(), min_size=1, max_size=7), st.integers(0, 6), st.integers(0, 2))
@@ -112,7 +112,7 @@ def test_allowed_removal_keeps_quorum_and_fault_tolerance(up, index, spare):
     index %= len(up)
     cluster = EtcdCluster(tuple(build_member(number, up=alive) for number, alive in enumerate(up, 1)))
     try:
-        planned = plan_membership_changes(cluster, build_desired(index + 1, "absent", spare=spare))
+        planned = plan_membership_changes(cluster, build_desired(index + 1, "absent", fault_tolerance=spare))
     except OperationError:
         left = EtcdCluster(cluster.members[:index] + cluster.members[index + 1 :])
         assert not left.members or left.failure_tolerance < spare
@@ -141,7 +141,7 @@ def test_member_moves_to_another_address_under_its_name():
             "node3 (voter) at https://198.18.0.3:2380\n",
             "node3 (voter) at https://198.18.9.3:2380\n",
         ),
-        (build_desired(3, "absent", spare=0), "node3 (voter) at https://198.18.0.3:2380\n", None),
+        (build_desired(3, "absent", fault_tolerance=0), "node3 (voter) at https://198.18.0.3:2380\n", None),
         (build_desired(4, "joined", has_data=False), None, "node4 (learner) at https://198.18.0.4:2380\n"),
     ],
 )

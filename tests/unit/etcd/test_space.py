@@ -11,10 +11,10 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.cluster 
     Alarm,
     EtcdCluster,
     EtcdMember,
-    MemberStatus,
+    EtcdMemberStatus,
 )
 from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.space import (
-    find_alarm_disarm_blocker,
+    explain_remaining_space_shortage,
     plan_space_reclamation,
 )
 from hypothesis import given
@@ -24,7 +24,7 @@ QUOTA = 1000
 
 
 def build_member(number: int, size: int, *, leader: int = 1) -> EtcdMember:
-    status = MemberStatus("3.5.16", str(leader), 1, 9, 9, 9, size, 10)
+    status = EtcdMemberStatus("3.5.16", str(leader), 1, 9, 9, 9, size, 10)
     return EtcdMember(str(number), f"node{number}", (), (f"https://node{number}:2379",), status=status)
 
 
@@ -66,5 +66,5 @@ def test_corrupt_member_blocks_defragmentation() -> None:
 
 
 def test_alarm_that_would_recur_is_not_disarmed() -> None:
-    assert find_alarm_disarm_blocker(build_cluster(10, 800, 10), QUOTA) == ""
-    assert "node2 900 bytes" in find_alarm_disarm_blocker(build_cluster(10, 900, 10), QUOTA)
+    assert explain_remaining_space_shortage(build_cluster(10, 800, 10), QUOTA) == ""
+    assert "node2 900 bytes" in explain_remaining_space_shortage(build_cluster(10, 900, 10), QUOTA)

@@ -36,7 +36,7 @@ class FakeEtcd:
             raise UnreachableError(host, "timed out")
 
         class Member:
-            def request(self, path: str, body: dict | None = None) -> dict:
+            def send_request(self, path: str, body: dict | None = None) -> dict:
                 if path == "/v3/maintenance/status":
                     return {"leader": etcd.leader, "header": {"member_id": host}, "isLearner": host in etcd.learners}
                 assert path == "/v3/maintenance/transfer-leadership" and body is not None

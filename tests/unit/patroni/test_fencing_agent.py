@@ -21,7 +21,7 @@ def test_only_declared_members_have_an_address(
     program = load("patroni_fencing")
     config = tmp_path / "config.yml"
     config.write_text("name: node1")
-    monkeypatch.setattr(program.agent, "CONFIG", str(config))
+    monkeypatch.setattr(program.agent, "CONFIG_PATH", str(config))
     fence = program.FencingAgent({"members": {"node1": "192.0.2.11", "node2": "192.0.2.12"}})
     found = program.fencing.LeaderLease(leader, "77")
     monkeypatch.setattr(fence, "_connect_to_etcd", lambda: None)

@@ -46,7 +46,7 @@ def _followed(program: ModuleType, monkeypatch: pytest.MonkeyPatch, tmp_path: Pa
     def run(*watches: tuple[str, list[str]], **config: Any) -> list[tuple[str, int]]:
         (tmp_path / "config.yml").write_text(json.dumps({"name": "node3", **config}))
         reported: list[tuple[str, int]] = []
-        monkeypatch.setattr(program.agent, "CONFIG", tmp_path / "config.yml")
+        monkeypatch.setattr(program.agent, "CONFIG_PATH", tmp_path / "config.yml")
         monkeypatch.setattr(program, "repoint_replica", lambda _server, host, port: reported.append((host, port)))
         monkeypatch.setattr(program, "write_wal_for_new_replicas", lambda _server, _known: reported.append(WELCOME))
         follower = program.LeaderWatcher({})
@@ -86,7 +86,7 @@ def test_certificates_and_passwords_are_reloaded_after_an_error(
     program: ModuleType, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     (tmp_path / "config.yml").write_text(json.dumps({"name": "node3"}))
-    monkeypatch.setattr(program.agent, "CONFIG", tmp_path / "config.yml")
+    monkeypatch.setattr(program.agent, "CONFIG_PATH", tmp_path / "config.yml")
     stores: list[FakeKeyspace] = []
 
     def fail(_name: str) -> None:

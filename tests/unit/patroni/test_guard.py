@@ -21,7 +21,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.guard
 from hypothesis import given
 from hypothesis import strategies as st
 
-RULES = HealthThresholds(failures=3, rejoin_delay=30.0)
+RULES = HealthThresholds(max_consecutive_failures=3, rejoin_delay=30.0)
 WELL = [HealthProbeResult("PostgreSQL"), HealthProbeResult("disk")]
 HANGS = [HealthProbeResult("PostgreSQL", "takes no connection", is_hung=True), HealthProbeResult("disk")]
 FULL = [HealthProbeResult("PostgreSQL"), HealthProbeResult("disk", "is full")]
@@ -53,11 +53,11 @@ def test_subject_is_unhealthy_exactly_if_its_last_probes_failed(history: list[li
     memory = HealthGuardState()
     for number, findings in enumerate(history, start=1):
         memory, verdict = evaluate_health_probes(memory, findings, RULES, float(number))
-        recent = history[max(0, number - RULES.failures) : number]
+        recent = history[max(0, number - RULES.max_consecutive_failures) : number]
         bad = {
             subject
             for index, subject in enumerate(("PostgreSQL", "disk"))
-            if len(recent) == RULES.failures and all(inspect[index].problem for inspect in recent)
+            if len(recent) == RULES.max_consecutive_failures and all(inspect[index].problem for inspect in recent)
         }
         assert {subject for subject in ("PostgreSQL", "disk") if subject in verdict.problem} == bad
         assert verdict.is_hung <= ("PostgreSQL" in bad)

@@ -69,7 +69,7 @@ def test_patroni_is_woken_once_per_clock_jump(
 
 def test_rotated_password_is_reloaded(program: ModuleType, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     config = tmp_path / "config.yml"
-    monkeypatch.setattr(program.agent, "CONFIG", str(config))
+    monkeypatch.setattr(program.agent, "CONFIG_PATH", str(config))
     settings = {"failures": 3, "rest": 30, "stop_timeout": 8, "minimum_free": 1, "data_dir": str(tmp_path)}
     guard = program.Guard(settings, str(tmp_path))
     for number, password in enumerate(("old", "new")):

@@ -53,7 +53,7 @@ def test_replica_is_restarted_only_if_the_preconditions_are_met(
     member = _patroni_slots.SlotManager(MagicMock(params=params, check_mode=False))
     if error:
         with pytest.raises(OperationError, match=error):
-            member.copy()
+            member.copy_to_replica()
     else:
-        member.copy()
+        member.copy_to_replica()
     assert client.post.called == (not error)

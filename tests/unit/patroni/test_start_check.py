@@ -23,7 +23,9 @@ def check(load, monkeypatch, tmp_path):
     """Run the check on a former primary that has no WAL, with the given peers."""
     program = load("patroni_start_check")
     entries = {key: KeyEntry(value) for key, value in KEYS.items()}
-    monkeypatch.setattr(program.agent, "connect_to_etcd_keyspace", lambda *_: SimpleNamespace(list=lambda _: entries))
+    monkeypatch.setattr(
+        program.agent, "connect_to_etcd_keyspace", lambda *_: SimpleNamespace(get_by_prefix=lambda _: entries)
+    )
     monkeypatch.setattr(
         program, "query_patroni_member", lambda _, url: {"role": "primary"} if url == LEADER_URL else {}
     )

@@ -88,8 +88,8 @@ def test_interrupted_pause_can_be_resumed(pools, by_hand, commands, hidden):
 
 def test_mixed_database_counts_as_session_pooled():
     rows = [{"database": "a", "pool_mode": "session"}, {"database": "a", "pool_mode": "transaction"}]
-    assert group_by_pool_mode(rows).sessions == ("a",)
-    assert group_by_pool_mode(rows).shared == ()
+    assert group_by_pool_mode(rows).session_mode == ("a",)
+    assert group_by_pool_mode(rows).transaction_mode == ()
 
 
 @pytest.mark.parametrize(("name", "read"), [("a", '"a"'), ("a-b", '"a-b"'), ('a"b', '"a""b"')])

@@ -11,11 +11,11 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.clust
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.replication_rules import (
     REMEDIES,
     ExpectedReplication,
-    Thresholds,
+    ReplicationThresholds,
+    build_patroni_unreachable_findings,
     check_replication,
     compute_lag,
     find_primary,
-    report_unreachable_patroni,
     summarize_servers,
 )
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.replication_state import (
@@ -351,8 +351,8 @@ def test_findings_are_sorted_by_severity():
 
 def test_unreachable_url_is_a_warning_if_another_responds():
     errors = {"https://a:8008": "no answer"}
-    assert [finding.severity for finding in report_unreachable_patroni(errors, answered=True)] == ["warning"]
-    assert [finding.severity for finding in report_unreachable_patroni(errors, answered=False)] == ["critical"]
+    assert [finding.severity for finding in build_patroni_unreachable_findings(errors, answered=True)] == ["warning"]
+    assert [finding.severity for finding in build_patroni_unreachable_findings(errors, answered=False)] == ["critical"]
 
 
 def test_every_remedy_is_used_and_is_a_sentence():
@@ -445,7 +445,7 @@ def test_lag_is_never_negative_and_severity_grows_with_it(at_primary, at_replica
     servers = [primary(lsn=at_primary, slots=()), replica("node2", lsn=at_replica, received_lsn=at_replica)]
     behind, _seconds = compute_lag(servers[0], servers[1], None)
     assert behind == max(0, at_primary - at_replica)
-    limits = replace(Thresholds(), lag_bytes=(warning, warning + more))
+    limits = replace(ReplicationThresholds(), lag_bytes=(warning, warning + more))
     severities = [severity for rule, severity, _where in evaluate(servers, limits=limits) if rule == "lag_bytes"]
     expected = "critical" if behind >= warning + more else "warning" if behind >= warning else None
     assert severities == ([expected] if expected else [])

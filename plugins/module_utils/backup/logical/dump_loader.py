@@ -289,7 +289,7 @@ def _load_data_only(server: TargetServer, dump: Dump, into: str, exists: bool, c
         )
         options = ["--data-only", "--single-transaction"]
         with server.use_application_login(
-            into, unprivileged.TemporaryRoleScope(relations, ["INSERT"], skips_triggers=True)
+            into, unprivileged.TemporaryRoleScope(relations, ["INSERT"], may_disable_triggers=True)
         ) as application:
             lines = [line for lines in rows.values() for line in lines]
             _restore_toc_entries(application, dump, into, lines, *options, session_replication_role="replica")

@@ -22,7 +22,7 @@ from ...host.progress.command import run_program
 from ...host.progress.estimate import PGBACKREST_PROGRESS_OPTION
 from ...postgresql import unprivileged
 from ...postgresql.client import SqlClient
-from ...postgresql.libraries import list_essential_preloads
+from ...postgresql.libraries import format_required_preload_libraries
 from ..scheduling.context import BackupContext
 from ..storage import service_user
 
@@ -173,7 +173,7 @@ def _write_server_config(directory: str, data_dir: str, bin_dir: str, port: int)
     }
     values["max_locks_per_transaction"] = values.pop("max_locks_per_xact")
     values["max_prepared_transactions"] = values.pop("max_prepared_xacts")
-    values["libraries"] = list_essential_preloads(bin_dir)
+    values["libraries"] = format_required_preload_libraries(bin_dir)
     _write_file_as_postgres(
         f"{directory}/postgresql.conf",
         _SETTINGS.format(directory=directory, port=port, **values),

@@ -35,17 +35,17 @@ class DesiredUser:
 class AuthState:
     """Actual authentication state. users maps names to roles; known_passwords lists users whose desired password works."""
 
-    enabled: bool = False
+    is_enabled: bool = False
     users: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     roles: Mapping[str, tuple[Permission, ...]] = field(default_factory=dict)
-    known_passwords: frozenset[str] = frozenset()
+    users_with_valid_password: frozenset[str] = frozenset()
 
 
 @dataclass(frozen=True)
 class AuthRequest:
     """A gateway request and its description, which contains no secrets."""
 
-    text: str
+    description: str
     path: str
     body: Mapping[str, object] = field(repr=False)
 
@@ -111,7 +111,7 @@ def plan_auth_changes(
             steps.append(AuthRequest(f"remove user {name}", "/v3/auth/user/delete", {"name": name}))
         if name in state.roles:
             steps.append(AuthRequest(f"remove role {name}", "/v3/auth/role/delete", {"role": name}))
-    if state.enabled:
+    if state.is_enabled:
         steps.sort(key=lambda step: step.path == CHANGE_PASSWORD and step.body["name"] == ROOT)
     else:
         steps.append(AuthRequest("enable authentication", "/v3/auth/enable", {}))
@@ -145,7 +145,7 @@ def _plan_user_changes(user: DesiredUser, state: AuthState) -> list[AuthRequest]
     credentials: dict[str, object] = {"name": user.name, "password": user.password}
     if user.name not in state.users:
         steps.append(AuthRequest(f"add user {user.name}", "/v3/auth/user/add", credentials))
-    elif user.name not in state.known_passwords:
+    elif user.name not in state.users_with_valid_password:
         steps.append(AuthRequest(f"change the password of user {user.name}", CHANGE_PASSWORD, credentials))
     roles = state.users.get(user.name, ())
     if user.name not in roles:

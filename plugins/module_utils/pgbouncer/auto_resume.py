@@ -12,8 +12,8 @@ from dataclasses import dataclass
 from typing import Any
 
 DIRECTORY = "/run/holdfast"
-CONFIG = f"{DIRECTORY}/pgbouncer-hold.json"
-REPORT = f"{DIRECTORY}/pgbouncer-hold-report.json"
+CONFIG_PATH = f"{DIRECTORY}/pgbouncer-hold.json"
+REPORT_PATH = f"{DIRECTORY}/pgbouncer-hold-report.json"
 # Exists while pgbouncer-hold is responsible for a pause, and lists the databases that were already paused.
 PAUSE_MARKER = f"{DIRECTORY}/pgbouncer-hold-paused"
 PRIMARY_ROLES = frozenset({"primary", "master"})

@@ -6,7 +6,7 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.hold import (
+from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.auto_resume import (
     PausedPoolAction,
     choose_paused_pool_action,
     is_running_primary,

@@ -6,7 +6,7 @@ from __future__ import annotations
 import json
 
 import pytest
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.freshness import (
+from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.outdated_data import (
     WalPosition,
     find_election_blocker,
     parse_dcs_state,

@@ -30,7 +30,11 @@ def select_pools_to_reconnect(databases: Iterable[Row], pools: Iterable[Row], da
     `databases` and `pools` are the rows of SHOW DATABASES and SHOW POOLS. `database` is a PostgreSQL database, or empty for all.
     """
     targets = {str(row["name"]): str(row["database"]) for row in databases}
-    return [name for name in group_by_pool_mode(pools).shared if not database or targets.get(name, name) == database]
+    return [
+        name
+        for name in group_by_pool_mode(pools).transaction_mode
+        if not database or targets.get(name, name) == database
+    ]
 
 
 def recycle_server_connections(run_command: RunCommand, databases: Iterable[str]) -> list[str]:
@@ -40,11 +44,11 @@ def recycle_server_connections(run_command: RunCommand, databases: Iterable[str]
     """
     known_names, pools = list(run_command("SHOW DATABASES")), list(run_command("SHOW POOLS"))
     names = sorted({name for database in databases for name in select_pools_to_reconnect(known_names, pools, database)})
-    reconnect_when_no_logins(run_command, names)
+    reconnect_between_logins(run_command, names)
     return names
 
 
-def reconnect_when_no_logins(run_command: RunCommand, names: Iterable[str]) -> None:
+def reconnect_between_logins(run_command: RunCommand, names: Iterable[str]) -> None:
     """Issue RECONNECT for each PgBouncer database ("" for all) while it has no server login in progress.
 
     An interrupted login counts as failed, and PgBouncer then rejects clients (findings/pgbouncer_reconnect_fails_clients.sh).

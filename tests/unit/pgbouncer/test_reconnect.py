@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.renew import (
+from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.reconnect import (
     is_known_database,
     select_pools_to_reconnect,
 )

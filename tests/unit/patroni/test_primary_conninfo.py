@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.errors import OperationError
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.follow import (
+from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.primary_conninfo import (
     find_passfile,
     replace_passfile_address,
     rewrite_primary_conninfo,

@@ -6,7 +6,7 @@ from __future__ import annotations
 import base64
 
 import pytest
-from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.access import (
+from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.auth import (
     ROOT,
     AuthState,
     DesiredUser,
@@ -20,15 +20,15 @@ from hypothesis import strategies as st
 RIGHT = build_prefix_permission("/service/lab/", "readwrite")
 PATRONI = DesiredUser("patroni", "secret", (RIGHT,))
 DONE = AuthState(
-    enabled=True,
+    is_enabled=True,
     users={ROOT: (ROOT,), "patroni": ("patroni",)},
     roles={ROOT: (), "patroni": (RIGHT,)},
-    known_passwords=frozenset({ROOT, "patroni"}),
+    users_with_valid_password=frozenset({ROOT, "patroni"}),
 )
 
 
 def describe_steps(state, users=(PATRONI,)):
-    return [step.text for step in plan_auth_changes("root-secret", users, state)]
+    return [step.description for step in plan_auth_changes("root-secret", users, state)]
 
 
 def test_prefix_ends_after_its_last_key():
@@ -78,10 +78,10 @@ def test_interrupted_run_resets_unverifiable_passwords():
 
 def test_wrong_password_and_permissions_are_corrected():
     state = AuthState(
-        enabled=True,
+        is_enabled=True,
         users={ROOT: (ROOT,), "patroni": ("root",)},
         roles={ROOT: (), "patroni": (build_prefix_permission("/", "readwrite"),)},
-        known_passwords=frozenset({ROOT}),
+        users_with_valid_password=frozenset({ROOT}),
     )
     assert describe_steps(state) == [
         "revoke READWRITE on /* from role patroni",
@@ -105,15 +105,17 @@ def test_omitted_permission_type_means_read():
 
 
 def test_root_password_changes_last():
-    state = AuthState(enabled=True, users=DONE.users, roles=DONE.roles)
+    state = AuthState(is_enabled=True, users=DONE.users, roles=DONE.roles)
     assert describe_steps(state) == ["change the password of user patroni", "change the password of user root"]
 
 
 def test_absent_users_are_removed_with_their_roles():
     users = {**DONE.users, "patroni-rotating": ("patroni-rotating",)}
     roles = {**DONE.roles, "patroni-rotating": (RIGHT,)}
-    state = AuthState(enabled=True, users=users, roles=roles, known_passwords=DONE.known_passwords)
+    state = AuthState(
+        is_enabled=True, users=users, roles=roles, users_with_valid_password=DONE.users_with_valid_password
+    )
     steps = plan_auth_changes("root-secret", [PATRONI], state, ["patroni-rotating"])
-    assert [step.text for step in steps] == ["remove user patroni-rotating", "remove role patroni-rotating"]
+    assert [step.description for step in steps] == ["remove user patroni-rotating", "remove role patroni-rotating"]
     assert plan_auth_changes("root-secret", [PATRONI], DONE, ["patroni-rotating"]) == []
     assert describe_steps(state) == []
