@@ -9,8 +9,23 @@
     # The inventory that would remain is validated before any host is contacted.
     __verify_identity: false
 
-- name: Validate the inventory that would remain after the removal
-  ansible.builtin.import_playbook: _remove_node/inventory.yml
+- name: Check that the inventory remains valid without the host
+  hosts: all
+  gather_facts: false
+  strategy: ansible.builtin.linear
+  tags: [always]
+  vars:
+    __operation: remove_node
+  tasks:
+    - name: Run the operation
+      ansible.builtin.import_tasks: _operation/tasks/main.yml
+
+    - name: Validate the inventory that would remain after the removal
+      holdfast.persistence._preflight:
+        skip_rules: "{{ preflight_skip_rules | default([]) }}"
+        details: false
+        leaving_host: "{{ remove_node_host }}"
+      run_once: true
 
 - name: Check that the hosts belong to this cluster
   ansible.builtin.import_playbook: _common/validate.yml
@@ -33,19 +48,49 @@
   tags: [patroni]
 
 - name: Check that the host can be removed safely
-  ansible.builtin.import_playbook: _remove_node/check.yml
+  hosts: &managed "all{{ ['standalone', 'application', '__left_out'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
+  gather_facts: false
+  strategy: ansible.builtin.linear
+  become: true
+  tags: [always]
+  vars:
+    __operation: remove_node
+    __stage: check
+  tasks:
+    - name: Run the operation
+      ansible.builtin.import_tasks: _operation/tasks/main.yml
 
-- name: Remove Valkey
-  ansible.builtin.import_playbook: _remove_node/valkey.yml
+- name: Remove the host from the Valkey cluster
+  hosts: "valkey:!{{ remove_node_host | default('nobody', true) }}"
+  gather_facts: false
+  strategy: ansible.builtin.linear
+  become: true
+  any_errors_fatal: true
+  tags: [valkey]
+  tasks:
+    - name: Move slots and replicas to the remaining hosts, then remove the drained Valkey nodes
+      ansible.builtin.include_role:
+        name: holdfast.persistence.valkey
+        rolespec_validate: false
+      when: lookup('holdfast.persistence._stage_variables', 'remove_node').moves_slots
 
-- name: Remove Patroni and PostgreSQL
-  ansible.builtin.import_playbook: _remove_node/postgresql.yml
+- name: Switch over to another member
+  ansible.builtin.import_playbook: switchover.yml
+  tags: [patroni]
+  when: lookup('holdfast.persistence._stage_variables', 'remove_node').needs_switchover | default(false)
 
-- name: Remove etcd
-  ansible.builtin.import_playbook: _remove_node/etcd.yml
-
-- name: Remove the load balancer services
-  ansible.builtin.import_playbook: _remove_node/balancer.yml
+- name: Remove the host's services
+  hosts: *managed
+  gather_facts: false
+  strategy: ansible.builtin.linear
+  become: true
+  tags: [always]
+  vars:
+    __operation: remove_node
+    __stage: remove
+  tasks:
+    - name: Run the operation
+      ansible.builtin.import_tasks: _operation/tasks/main.yml
 
 - name: Reconfigure the remaining hosts
   ansible.builtin.import_playbook: _remove_node/reconfigure.yml

@@ -8,7 +8,16 @@
     __playbook: replace_node
 
 - name: Check that the host can be replaced
-  ansible.builtin.import_playbook: _replace_node/check.yml
+  hosts: &managed "all{{ ['standalone', 'application', '__left_out'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
+  gather_facts: false
+  strategy: ansible.builtin.linear
+  become: true
+  tags: [always]
+  vars:
+    __operation: replace_node
+  tasks:
+    - name: Run the operation
+      ansible.builtin.import_tasks: _operation/tasks/main.yml
 
 - name: Run preflight checks
   ansible.builtin.import_playbook: _common/preflight.yml
@@ -17,7 +26,17 @@
   ansible.builtin.import_playbook: _common/lock.yml
 
 - name: Remove the failed Valkey nodes
-  ansible.builtin.import_playbook: _replace_node/valkey.yml
+  hosts: *managed
+  gather_facts: false
+  strategy: ansible.builtin.linear
+  become: true
+  tags: [always]
+  vars:
+    __operation: replace_node
+    __stage: forget
+  tasks:
+    - name: Run the operation
+      ansible.builtin.import_tasks: _operation/tasks/main.yml
 
 - name: Deploy the replacement host
   ansible.builtin.import_playbook: site.yml

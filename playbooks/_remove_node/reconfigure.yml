@@ -58,26 +58,27 @@
   any_errors_fatal: true
   tags: [host]
   tasks:
+    - name: Skip this play for a failed host
+      ansible.builtin.meta: end_play
+      when: __options.remove_node_dead
+
     - name: Stop the pgBackRest server and delete the configuration
       ansible.builtin.include_role:
         name: holdfast.persistence.pgbackrest
         tasks_from: remove.yml
-      when: not __options.remove_node_dead and group_names | intersect(['postgresql', 'backup']) | length > 0
+      when: group_names | intersect(['postgresql', 'backup']) | length > 0
 
     - name: Remove monitoring
       ansible.builtin.include_role:
         name: holdfast.persistence.monitoring
         tasks_from: remove.yml
-      when: not __options.remove_node_dead
 
     - name: Delete the host's certificates
       ansible.builtin.include_role:
         name: holdfast.persistence.tls
         tasks_from: remove.yml
-      when: not __options.remove_node_dead
 
     - name: Remove the host configuration
       ansible.builtin.include_role:
         name: holdfast.persistence.host
         tasks_from: remove.yml
-      when: not __options.remove_node_dead

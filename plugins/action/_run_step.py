@@ -66,13 +66,14 @@ class ActionModule(ActionBase):
             }
         except OperationError as error:
             raise AnsibleActionFail(str(error)) from None
+        check_mode = task.is_dry_run or (self._task.check_mode and not task.is_read_only)
         for retry, _is_last in enumerate(iterate_attempts(task.retries + 1, task.delay)):
             if retry:
                 host = task_vars["inventory_hostname"]
                 self._display.display(f"  {host}: {self._task.name} (retry {retry} of {task.retries})")
-            result = run_action(self, module, arguments, task_vars, self._task.check_mode and not task.is_read_only)
+            result = run_action(self, module, arguments, task_vars, check_mode)
             if task.until(result):
-                return {**result, "changed": False} if task.is_read_only else result
+                return {**result, "changed": False} if task.is_read_only or task.is_dry_run else result
         return {**result, "failed": True, "msg": result.get("msg") or f"Timed out after {task.retries + 1} attempts."}
 
 

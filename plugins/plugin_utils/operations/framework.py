@@ -71,6 +71,7 @@ class Task:
     """One call of a module or an action. A name without dots belongs to this collection. Secret references are resolved.
 
     The task is repeated until its result satisfies `until`. A read-only task also runs in check mode, and reports no change.
+    A dry run always runs in check mode, and also reports no change.
     """
 
     module: str
@@ -79,6 +80,7 @@ class Task:
     retries: int = 0
     delay: float = 1
     is_read_only: bool = False
+    is_dry_run: bool = False
 
 
 Tasks = Iterator[Task]

@@ -93,7 +93,11 @@ def _simulate_stage(operation: str, stage: str) -> list[Task]:
         action: Task = {"ansible.builtin.include_tasks": str(PLAYBOOKS / step.task_file)}
         if task:
             action = {task.module if "." in task.module else f"holdfast.persistence.{task.module}": task.arguments}
-        found.append({"name": step.name, "vars": {}, "throttle": len(step.hosts), **action})
+        actions = [action]
+        if step.task_file.endswith("/remove_roles.yml"):
+            roles = step.variables["roles"]
+            actions = [{"ansible.builtin.include_role": {"name": role, "tasks_from": "remove.yml"}} for role in roles]
+        found += [{"name": step.name, "vars": {}, "throttle": len(step.hosts), **one} for one in actions]
     return found
 
 

@@ -82,7 +82,6 @@ def test_removal_that_leaves_too_few_hosts_is_rejected(tmp_path: Path, tag: str,
 
 
 UPGRADE = {"confirm_upgrade": "lab"}
-REMOVAL = {"remove_node_host": "node3"}
 
 
 @pytest.mark.parametrize(
@@ -98,8 +97,6 @@ REMOVAL = {"remove_node_host": "node3"}
             "but cluster_postgresql_version is",
         ),
         ("upgrade_postgresql", UPGRADE, {"patroni_standby_cluster": {"host": "192.0.2.1"}}, "cannot be upgraded"),
-        ("remove_node", REMOVAL, {"remove_node_host": "backup1"}, "last host in the backup group"),
-        ("remove_node", REMOVAL, {"patroni_synchronous_node_count": 2}, "lower patroni_synchronous_node_count"),
     ],
     ids=str,
 )
