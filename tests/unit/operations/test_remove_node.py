@@ -29,6 +29,12 @@ def test_last_host_of_a_group_is_rejected_before_any_step(hosts: remove_node.Hos
     assert hosts.calls == []
 
 
+def test_limit_that_excludes_all_other_members_is_rejected(hosts: remove_node.Hosts) -> None:
+    # The plays omit these hosts, as they do with --limit.
+    hosts.groups = {**hosts.groups, "__left_out": ["db2", "cache1"]}
+    assert_rejected(hosts, "requires one of db2, cache1. Run the playbook without --limit")
+
+
 def test_removal_of_a_required_synchronous_replica_is_rejected(hosts: remove_node.Hosts) -> None:
     hosts.inventory = {**hosts.inventory, "patroni_synchronous_node_count": 2}
     assert_rejected(hosts, "only db2, cache1 would remain.*lower patroni_synchronous_node_count")

@@ -21,6 +21,17 @@ def require_other_hosts(context: Context, host: str, groups: Iterable[str]) -> N
         raise OperationError(problem, "Add another host first, or remove the entire cluster with destroy.yml")
 
 
+def require_peers_in_play(context: Context, host: str, groups: Iterable[str]) -> None:
+    """Raise OperationError if --limit excludes all the hosts that could check the removal, or take over the host's data."""
+    for group in groups:
+        peers = [name for name in context.groups[group] if name != host]
+        if peers and set(peers).isdisjoint(context.hosts):
+            raise OperationError(
+                f"Nothing was changed. Removing {host} from the {group} group requires one of {', '.join(peers)}",
+                "Run the playbook without --limit",
+            )
+
+
 def require_synchronous_replicas(host: str, patroni: Values) -> None:
     """Raise OperationError if commits would block without the host. patroni is that section of another member's plan."""
     mode, count = patroni["synchronous_mode"], patroni["synchronous_node_count"]

@@ -19,6 +19,7 @@ def run(context: Context) -> Procedure:
     preconditions.require_other_hosts(context, target, groups)
 
     context = yield Stage("check")
+    preconditions.require_peers_in_play(context, target, groups)
     plans = yield VariableQuery("cluster_plan")
     etcd, members, valkey = list_peers(context, target, groups)
     yield steps.check_etcd_removal(etcd[:1], target)
