@@ -12,7 +12,7 @@ from ..errors import OperationError
 from ..etcd.client import EtcdClient, EtcdConnectionOptions
 from ..etcd.keys import Keyspace
 from .cluster import PatroniCluster, is_synchronous_mode_on, parse_cluster
-from .rest import PatroniClient, PatroniError
+from .rest import PatroniClient, PatroniError, get_api_credentials
 
 CONFIG_PATH = "/etc/patroni/config.yml"
 LEADER = "leader"
@@ -44,6 +44,13 @@ def connect_to_etcd_keyspace(config: Mapping[str, Any], timeout: float) -> Keysp
     )
     client.log_in()
     return Keyspace(client, f"{config['namespace'].rstrip('/')}/{config['scope']}/")
+
+
+def create_patroni_client(config: Mapping[str, Any], timeout: float, url: str = "") -> PatroniClient:
+    """Return a client that may make changes on the local member, or on the one at `url`. Raises PatroniError."""
+    rest = config["restapi"]
+    url = url or f"https://{rest['connect_address']}"
+    return PatroniClient(url, rest["cafile"], rest["certfile"], timeout, login=get_api_credentials(config))
 
 
 def strip_port(host: str) -> str:

@@ -126,7 +126,6 @@ def prune_backups(host: BackupContext, options: argparse.Namespace) -> object:
     job = jobs.parse_job({"name": "prune-by-hand", "kind": "prune", "calendar": "daily", "options": {}})
     if options.dry_run:
         return runner.preview_prune(host, job)
-    runner.convert_signals_to_errors()
     return run_job(host, argparse.Namespace(name=job.name, kind="prune", options="{}", set="", force=True))
 
 

@@ -7,12 +7,11 @@ The command reads the latest holdfast-metrics results, so it is fast and needs n
 
 from __future__ import annotations
 
-import json
 import os
-import sys
 import time
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.health import Finding
+from ansible_collections.holdfast.persistence.plugins.module_utils.host.agents.json_files import read_json
 from ansible_collections.holdfast.persistence.plugins.module_utils.monitoring.metrics.nagios import format_status_line
 
 FINDINGS = "/run/holdfast-metrics/findings.json"
@@ -24,8 +23,7 @@ def main() -> int:
     """Print the status line and return the exit status."""
     try:
         age = time.time() - os.stat(FINDINGS).st_mtime
-        with open(FINDINGS, encoding="utf-8") as stream:
-            results = json.load(stream)
+        results = read_json(FINDINGS)
     except (OSError, ValueError) as error:
         print(f"HOLDFAST UNKNOWN - {error}. Run systemctl status holdfast-metrics.")
         return 3
@@ -35,7 +33,3 @@ def main() -> int:
     status, line = format_status_line([Finding(**finding) for finding in results["findings"]], results["errors"])
     print(line)
     return status
-
-
-if __name__ == "__main__":
-    sys.exit(main())

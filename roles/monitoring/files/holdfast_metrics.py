@@ -27,6 +27,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.haproxy.route
 from ansible_collections.holdfast.persistence.plugins.module_utils.haproxy.runtime import send_command
 from ansible_collections.holdfast.persistence.plugins.module_utils.haproxy.stats import parse_stats
 from ansible_collections.holdfast.persistence.plugins.module_utils.health import Finding, finding_to_dict
+from ansible_collections.holdfast.persistence.plugins.module_utils.host.agents.json_files import read_json
 from ansible_collections.holdfast.persistence.plugins.module_utils.host.files.content import (
     create_directories,
     replace_file,
@@ -93,11 +94,10 @@ Results = dict[str, Any]
 run_with_timeout = partial(run, seconds=COMMAND_SECONDS)
 
 
-def read_json(path: str, default: Any) -> Any:
+def read_optional_json(path: str, default: Any) -> Any:
     """Parse a JSON file, or return `default` if it does not exist."""
     try:
-        with open(path, encoding="utf-8") as stream:
-            return json.load(stream)
+        return read_json(path)
     except FileNotFoundError:
         return default
 
@@ -107,7 +107,7 @@ def read_run_lock() -> dict[str, str]:
     for path in (RUN_LOCK, f"{RUN_LOCK}.begun"):
         with contextlib.suppress(FileNotFoundError):
             if abs(time.time() - os.stat(path).st_mtime) < STALE_SECONDS:
-                return read_json(path, {})
+                return read_optional_json(path, {})
     return {}
 
 
@@ -115,7 +115,7 @@ def read_planned_disruptions() -> dict[str, float]:
     """Return the start time of each disruption that is in progress or ended within the last minute, by file name."""
     paths = glob.glob(f"{DISRUPTIONS}/*")
     current = [path for path in paths if abs(time.time() - os.stat(path).st_mtime) < STALE_SECONDS]
-    return {os.path.basename(path): read_json(path, 0) for path in current}
+    return {os.path.basename(path): read_optional_json(path, 0) for path in current}
 
 
 def read_haproxy_stats(path: str) -> Results:
@@ -158,8 +158,8 @@ def select_valkey_results(answers: Results) -> list[tuple[int, Any]]:
     return [answer for name, answer in answers.items() if name.startswith(VALKEY)]
 
 
-def check_valkey(desired: Mapping[str, Any], answers: Results) -> list[Results] | None:
-    """Check all Valkey servers, unless another host does."""
+def check_valkey_shards(desired: Mapping[str, Any], answers: Results) -> list[Results] | None:
+    """Return the cluster-wide Valkey findings, or None if another host runs the check."""
     options = ConnectionOptions(
         desired["username"],
         desired["password"],
@@ -213,7 +213,7 @@ class ComponentReaders:
             yield "postgresql", OFTEN, self.read_postgresql_state
             yield "replication", SELDOM, self.check_replication
             yield from list_postgresql_readers(self._settings["postgresql"], self._answers)
-            yield "guard", OFTEN, partial(read_json, GUARD, {})
+            yield "guard", OFTEN, partial(read_optional_json, GUARD, {})
         if has("fencing"):
             yield "fencing", OFTEN, self.has_fencing_vote
         if has("etcd"):
@@ -221,9 +221,9 @@ class ComponentReaders:
         if has("valkey"):
             for port, path in self._settings["valkey"]["servers"]:
                 yield f"{VALKEY}{port}", OFTEN, partial(self.read_valkey_state, port, path)
-            yield "shards", SELDOM, self.check_valkey_shards
+            yield "shards", SELDOM, partial(check_valkey_shards, self._settings["valkey"], self._answers)
         if has("backup"):
-            yield "backup", SELDOM, partial(read_json, self._settings["backup"], None)
+            yield "backup", SELDOM, partial(read_optional_json, self._settings["backup"], None)
 
     def read_host_status(self) -> Results:
         """Return the certificates and any sources of automatic service restarts."""
@@ -329,10 +329,6 @@ class ComponentReaders:
         finally:
             server.close()
 
-    def check_valkey_shards(self) -> list[Results] | None:
-        """Return the cluster-wide Valkey findings, or None if another host runs the check."""
-        return check_valkey(self._settings["valkey"], self._answers)
-
 
 class MetricsCollector:
     """Schedule the readers, cache their results, evaluate the rules and write the output files."""
@@ -379,7 +375,7 @@ class MetricsCollector:
         self._errors[name] = text
 
     def _render_valid_results(self) -> tuple[str, str]:
-        """Call `_publish`, dropping any malformed results."""
+        """Call `_render_output`, dropping any malformed results."""
         try:
             return self._render_output(self._answers)
         except Exception:
@@ -418,9 +414,7 @@ class MetricsCollector:
         evaluated = [engine for engine, part in parts.items() if known(part) is not None]
         if "units" not in answers:
             evaluated = [engine for engine in evaluated if engine != "host"]
-        checks = {}
-        if known("replication"):
-            checks["postgresql"] = {"result": known("replication")}
+        checks = {"postgresql": {"result": known("replication")}} if known("replication") else {}
         found = cluster_checks.check_cluster(
             self._build_status(answers), checks, tuple(self._settings["certificate_days"])
         )
@@ -493,7 +487,7 @@ def read_collection_version() -> str:
 
 def main() -> int:
     """Run until terminated, then remove the output files so that stale data is not served."""
-    settings = read_json(SETTINGS, {})
+    settings = read_json(SETTINGS)
     signal.signal(signal.SIGTERM, lambda _signal, _frame: sys.exit(0))
     create_directories(os.path.dirname(settings["file"]))
     collector = MetricsCollector(settings, read_collection_version())
@@ -505,7 +499,3 @@ def main() -> int:
             if os.path.exists(path):
                 os.unlink(path)
     return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -30,7 +30,6 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.rest 
     PatroniClient,
     PatroniError,
     UntrustedCertificateError,
-    get_api_credentials,
 )
 
 PASSWORD = "/etc/holdfast/etcd-root-password"
@@ -39,13 +38,6 @@ TRIGGER = "/run/postgresql/holdfast-primary"
 TRIGGER_SECONDS = 10
 REQUEST_SECONDS = 2.0
 PAUSE_SECONDS = 0.5
-
-
-def create_patroni_client(config: Mapping[str, Any], url: str = "") -> PatroniClient:
-    """Return a client for the local Patroni member, or for the given URL. Raises PatroniError."""
-    rest = config["restapi"]
-    where = url or f"https://{rest['connect_address']}"
-    return PatroniClient(where, rest["cafile"], rest["certfile"], REQUEST_SECONDS, login=get_api_credentials(config))
 
 
 def is_patroni_leader(patroni: PatroniClient, wait: float) -> bool:
@@ -65,10 +57,11 @@ def is_patroni_leader(patroni: PatroniClient, wait: float) -> bool:
 
 def wake_patroni_peers(config: Mapping[str, Any]) -> None:
     """Wake the other Patroni members. Raises PatroniError or OperationError if the member list cannot be retrieved."""
-    patroni = create_patroni_client(config)
-    call = ha_loop.build_noop_patch(patroni.get("/config"))
+    patroni = agent.create_patroni_client(config, REQUEST_SECONDS)
+    patch = ha_loop.build_noop_patch(patroni.get("/config"))
     urls = [member.api_url.removesuffix("/patroni") for member in parse_cluster(patroni.get("/cluster")).members]
-    ha_loop.trigger_ha_loops([create_patroni_client(config, url) for url in urls if url and url != patroni.url], call)
+    peers = [agent.create_patroni_client(config, REQUEST_SECONDS, url) for url in urls if url and url != patroni.url]
+    ha_loop.trigger_ha_loops(peers, patch)
 
 
 def connect_to_etcd(host: str, store: Mapping[str, Any], password: str) -> EtcdClient:
@@ -103,7 +96,9 @@ def main() -> int:
     with open(agent.CONFIG_PATH, encoding="utf-8") as stream:
         config = yaml.safe_load(stream)
     try:
-        if not is_patroni_leader(create_patroni_client(config), TRIGGER_SECONDS if triggered else 0):
+        if not is_patroni_leader(
+            agent.create_patroni_client(config, REQUEST_SECONDS), TRIGGER_SECONDS if triggered else 0
+        ):
             return 0
         if triggered:
             wake_patroni_peers(config)
@@ -115,7 +110,3 @@ def main() -> int:
     if done:
         print(done)
     return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -10,7 +10,6 @@ from __future__ import annotations
 
 import contextlib
 import errno
-import json
 import math
 import selectors
 import signal
@@ -25,6 +24,7 @@ from typing import Any
 import yaml
 from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.client import EtcdError, retry_transient_errors
 from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.keys import Keyspace
+from ansible_collections.holdfast.persistence.plugins.module_utils.host.agents.json_files import read_json
 from ansible_collections.holdfast.persistence.plugins.module_utils.host.agents.retries import call_and_log_errors
 from ansible_collections.holdfast.persistence.plugins.module_utils.host.polling import Deadline, poll
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni import agent, fencing
@@ -47,24 +47,19 @@ REACHABLE_ERRNOS = (0, errno.ECONNREFUSED, errno.ECONNRESET)
 def is_host_reachable(address: str, ports: list[int], seconds: float) -> bool:
     """Return whether any port accepts or refuses a connection. Either response shows that the host is powered on."""
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
-    with selectors.DefaultSelector() as waiting:
-        links = [socket.socket(family) for _port in ports]
-        try:
-            for link, port in zip(links, ports, strict=True):
-                link.setblocking(False)
-                link.connect_ex((address, port))
-                waiting.register(link, selectors.EVENT_WRITE)
-            deadline = Deadline(seconds)
-            while waiting.get_map() and (left := deadline.remaining):
-                for key, _events in waiting.select(left):
-                    waiting.unregister(key.fileobj)
-                    link = next(link for link in links if link is key.fileobj)
-                    # Errors such as "no route to host" come from the network, not from the host.
-                    if link.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR) in REACHABLE_ERRNOS:
-                        return True
-        finally:
-            for link in links:
-                link.close()
+    with contextlib.ExitStack() as stack, selectors.DefaultSelector() as waiting:
+        for port in ports:
+            link = stack.enter_context(socket.socket(family))
+            link.setblocking(False)
+            link.connect_ex((address, port))
+            waiting.register(link, selectors.EVENT_WRITE, link)
+        deadline = Deadline(seconds)
+        while waiting.get_map() and (left := deadline.remaining):
+            for key, _events in waiting.select(left):
+                waiting.unregister(key.fileobj)
+                # Errors such as "no route to host" come from the network, not from the host.
+                if key.data.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR) in REACHABLE_ERRNOS:
+                    return True
     return False
 
 
@@ -239,8 +234,7 @@ class FencingAgent:
 
 def main() -> int:
     """Run until terminated."""
-    with open(SETTINGS, encoding="utf-8") as stream:
-        settings = json.load(stream)
+    settings = read_json(SETTINGS)
     signal.signal(signal.SIGTERM, lambda _signal, _frame: sys.exit(0))
     for family in ("-4", "-6"):
         # Remove any routes left by a previous instance that was killed.
@@ -252,7 +246,3 @@ def main() -> int:
             fence.run_cycle, (EtcdError, PatroniError, OSError), "fencing cycle failed", last_error
         )
     return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -22,6 +22,7 @@ import yaml
 from ansible_collections.holdfast.persistence.plugins.module_utils.errors import OperationError
 from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.client import EtcdError
 from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.keys import KeyEntry, Keyspace
+from ansible_collections.holdfast.persistence.plugins.module_utils.host.agents.json_files import read_json
 from ansible_collections.holdfast.persistence.plugins.module_utils.host.agents.retries import (
     call_and_log_errors,
     run_forever,
@@ -208,15 +209,10 @@ class LeaderWatcher:
 
 def main() -> int:
     """Run until terminated."""
-    with open(SETTINGS, encoding="utf-8") as stream:
-        server = json.load(stream)
+    server = read_json(SETTINGS)
     signal.signal(signal.SIGTERM, lambda _signal, _frame: sys.exit(0))
     # The import must not delay a failover.
     load_driver()
     follower = LeaderWatcher(server)
     # Wait after an error to give etcd or the network time to recover.
     run_forever(follower.watch, (EtcdError, OSError), "cannot watch the leader key", RETRY_SECONDS)
-
-
-if __name__ == "__main__":
-    sys.exit(main())

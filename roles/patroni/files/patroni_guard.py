@@ -14,7 +14,6 @@ from __future__ import annotations
 
 import contextlib
 import errno
-import json
 import os
 import pwd
 import select
@@ -25,13 +24,16 @@ import subprocess
 import sys
 import threading
 import time
-from collections.abc import Iterator
 from typing import Any
 
 import yaml
 from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.client import EtcdError
 from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.keys import Keyspace
-from ansible_collections.holdfast.persistence.plugins.module_utils.host.agents.retries import call_and_log_errors
+from ansible_collections.holdfast.persistence.plugins.module_utils.host.agents.json_files import read_json, write_json
+from ansible_collections.holdfast.persistence.plugins.module_utils.host.agents.retries import (
+    call_and_log_errors,
+    run_forever,
+)
 from ansible_collections.holdfast.persistence.plugins.module_utils.host.kernel import memory
 from ansible_collections.holdfast.persistence.plugins.module_utils.host.polling import (
     Deadline,
@@ -40,11 +42,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.host.polling 
     wait_until,
 )
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni import agent, guard, ha_loop
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.rest import (
-    PatroniClient,
-    PatroniError,
-    get_api_credentials,
-)
+from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.rest import PatroniClient, PatroniError
 
 SETTINGS = "/etc/holdfast/patroni-guard.json"
 UNIT = "patroni.service"
@@ -293,11 +291,8 @@ def kill_session_if_memory_low(minimum: int, signalled: set[int]) -> None:
 
 def watch_memory(minimum: int) -> None:
     """Monitor memory indefinitely. This needs its own thread, because the other checks can block for seconds."""
-    last_error, signalled = "", set[int]()
-    while True:
-        last_error = call_and_log_errors(
-            lambda: kill_session_if_memory_low(minimum, signalled), (OSError,), "cannot check memory", last_error
-        )
+    signalled = set[int]()
+    run_forever(lambda: kill_session_if_memory_low(minimum, signalled), (OSError,), "cannot check memory", 0)
 
 
 class PersistentState:
@@ -307,17 +302,14 @@ class PersistentState:
         self._path = path
         self.phase, self.step_down_times = "", ()
         # Ignore a file left incomplete by a killed guard.
-        with contextlib.suppress(FileNotFoundError, ValueError, KeyError), open(path, encoding="utf-8") as stream:
-            data = json.load(stream)
+        with contextlib.suppress(FileNotFoundError, ValueError, KeyError):
+            data = read_json(path)
             self.phase, self.step_down_times = data["phase"], tuple(data["left"])
 
     def write(self, phase: str, step_down_times: tuple[float, ...]) -> None:
         """Save the state. `phase` is `out`, `returning`, or empty during normal operation."""
         self.phase, self.step_down_times = phase, step_down_times
-        temporary = f"{self._path}.new"
-        with open(temporary, "w", encoding="utf-8") as stream:
-            json.dump({"phase": phase, "left": step_down_times}, stream)
-        os.replace(temporary, self._path)
+        write_json(self._path, {"phase": phase, "left": step_down_times})
 
 
 class GuardBase:
@@ -336,13 +328,11 @@ class GuardBase:
         self._reported = ""
         self._gone = True
         self._clock = read_clock_offset()
-        self._disks = list(self._create_disk_probes())
-
-    def _create_disk_probes(self) -> Iterator[DiskProbe]:
-        minimum = self._settings["minimum_free"] * MEBIBYTE
-        data = self._settings["data_dir"]
-        yield DiskProbe("the data file system", data, minimum)
-        yield DiskProbe("the WAL file system", os.path.join(data, "pg_wal"), minimum, apart_from=data)
+        minimum, data = settings["minimum_free"] * MEBIBYTE, settings["data_dir"]
+        self._disks = [
+            DiskProbe("the data file system", data, minimum),
+            DiskProbe("the WAL file system", os.path.join(data, "pg_wal"), minimum, apart_from=data),
+        ]
 
     def _run_probes(self) -> list[guard.HealthProbeResult]:
         deadline = Deadline(self._settings["disk_timeout"])
@@ -369,12 +359,7 @@ class GuardBase:
 
     def _create_patroni_client(self) -> PatroniClient:
         """Return a client for the local Patroni member."""
-        config = self._read_patroni_config()
-        rest = config["restapi"]
-        where = f"https://{rest['connect_address']}"
-        return PatroniClient(
-            where, rest["cafile"], rest["certfile"], REQUEST_SECONDS, login=get_api_credentials(config)
-        )
+        return agent.create_patroni_client(self._read_patroni_config(), REQUEST_SECONDS)
 
     def _trigger_patroni_ha_loop(self) -> bool:
         """Trigger Patroni's HA loop with a no-op configuration patch, and return whether it succeeded."""
@@ -441,8 +426,7 @@ class Guard(GuardBase):
     def _handle_unhealthy_host(self, verdict: guard.HealthVerdict) -> None:
         keys = self._connect_to_etcd()
         keys.put(UNHEALTHY + self._member_name, verdict.problem, self._lease)
-        leader = keys.get(agent.LEADER)
-        if leader is None or leader.value != self._member_name:
+        if not self._has_leader_lock(keys):
             self._log_if_changed(
                 f"sick: {verdict.problem}", f"{verdict.problem}; taking no action because this host is not the leader"
             )
@@ -472,12 +456,16 @@ class Guard(GuardBase):
         begun = time.monotonic()
         self._state = guard.record_step_down(self._state, read_boot_clock())
         self._record.write("out", self._state.step_down_times)
-        self._service.stop(verdict.is_hung, watchdog=self._config.get("watchdog", {}))
-        self._release_leader_lock(keys)
+        self._stop_and_release_lock(verdict, keys)
         print(f"stepped down as leader in {time.monotonic() - begun:.1f} s", flush=True)
 
-    def _release_leader_lock(self, keys: Keyspace) -> None:
-        """Release the leader lock if Patroni exited without doing so. PostgreSQL has already been killed."""
+    def _has_leader_lock(self, keys: Keyspace) -> bool:
+        leader = keys.get(agent.LEADER)
+        return leader is not None and leader.value == self._member_name
+
+    def _stop_and_release_lock(self, verdict: guard.HealthVerdict, keys: Keyspace) -> None:
+        """Stop Patroni and PostgreSQL. Then release the leader lock, if Patroni exited without doing so."""
+        self._service.stop(verdict.is_hung, watchdog=self._config.get("watchdog", {}))
         leader = keys.get(agent.LEADER)
         if leader is not None and leader.value == self._member_name and leader.lease:
             keys.revoke_lease(leader.lease)
@@ -491,10 +479,8 @@ class Guard(GuardBase):
             keys.delete(UNHEALTHY + self._member_name)
         if self._service.read_unit_state() == "active":
             # Either the guard was killed while stopping Patroni, or an operator started Patroni.
-            leader = keys.get(agent.LEADER)
-            if leader is not None and leader.value == self._member_name and verdict.problem:
-                self._service.stop(verdict.is_hung, watchdog=self._config.get("watchdog", {}))
-                self._release_leader_lock(keys)
+            if self._has_leader_lock(keys) and verdict.problem:
+                self._stop_and_release_lock(verdict, keys)
             else:
                 self._record.write("returning", self._state.step_down_times)
         elif guard.is_ready_to_rejoin(self._state, self._thresholds, read_boot_clock()):
@@ -520,8 +506,7 @@ class Guard(GuardBase):
 
 def main() -> int:
     """Run until terminated."""
-    with open(SETTINGS, encoding="utf-8") as stream:
-        settings = json.load(stream)
+    settings = read_json(SETTINGS)
     signal.signal(signal.SIGTERM, lambda _signal, _frame: sys.exit(0))
     observer = Guard(settings, os.environ["RUNTIME_DIRECTORY"])
     if settings.get("minimum_memory", 0) > 0:
@@ -531,7 +516,3 @@ def main() -> int:
     for _cycle in tick_at_fixed_rate(settings["interval"], min_pause=0.1):
         last_error = call_and_log_errors(observer.run_cycle, errors, "guard cycle failed", last_error)
     return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

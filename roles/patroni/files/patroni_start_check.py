@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Keep Patroni from starting on outdated data until another member is the leader. Usage: patroni-start-check [CONFIG SETTINGS]
+"""Keep Patroni from starting on outdated data until another member is the leader.
 
 This runs before Patroni and not in its pre_promote hook. By then, crash recovery has written new WAL at the old position, and replicas
 that stream it overwrite their own copy of the missing WAL.
@@ -137,8 +137,7 @@ def find_start_blocker(config: Mapping[str, Any], peers: Mapping[str, str], data
 
 def main() -> int:
     """Return 0 if Patroni may start, or 1 if it still may not after WAIT_SECONDS."""
-    paths = sys.argv[1:] or (agent.CONFIG_PATH, SETTINGS)
-    config, settings = (yaml.safe_load(Path(path).read_text(encoding="utf-8")) for path in paths)
+    config, settings = (yaml.safe_load(Path(path).read_text(encoding="utf-8")) for path in (agent.CONFIG_PATH, SETTINGS))
     signal.signal(signal.SIGTERM, lambda _signal, _frame: sys.exit(1))
     data, override = DataDirectory(config["postgresql"]["data_dir"]), Path(settings["run_dir"], OVERRIDE)
     if not settings["peers"] or data.is_in_use():
@@ -163,7 +162,3 @@ def main() -> int:
     override.unlink()
     print(f"{override} exists: starting Patroni without comparing its data with the cluster's", flush=True)
     return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

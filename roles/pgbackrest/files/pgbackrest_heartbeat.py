@@ -4,13 +4,12 @@
 from __future__ import annotations
 
 import functools
-import json
 import os
-import sys
 from collections.abc import Mapping, Sequence
 from typing import Any
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.errors import OperationError
+from ansible_collections.holdfast.persistence.plugins.module_utils.host.agents.json_files import read_json
 from ansible_collections.holdfast.persistence.plugins.module_utils.host.files.content import read_text
 from ansible_collections.holdfast.persistence.plugins.module_utils.host.polling import tick_at_fixed_rate
 from ansible_collections.holdfast.persistence.plugins.module_utils.host.progress.command import run_program
@@ -34,7 +33,7 @@ def run_pgbackrest(stanza: str, arguments: Sequence[str]) -> str:
 
 def main() -> int:
     """Run until terminated."""
-    settings = json.loads(read_text(SETTINGS))
+    settings = read_json(SETTINGS)
     run, was_failing = functools.partial(run_pgbackrest, settings["stanza"]), False
     for _cycle in tick_at_fixed_rate(heartbeat.INTERVAL_SECONDS):
         try:
@@ -46,7 +45,3 @@ def main() -> int:
                 print(f"cannot write the heartbeat: {error}", flush=True)
             was_failing = True
     return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

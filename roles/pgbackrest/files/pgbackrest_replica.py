@@ -11,12 +11,12 @@ back to the next method, which clones the primary.
 from __future__ import annotations
 
 import argparse
-import json
 import os
 import subprocess
 import sys
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.errors import OperationError
+from ansible_collections.holdfast.persistence.plugins.module_utils.host.agents.json_files import read_json
 from ansible_collections.holdfast.persistence.plugins.module_utils.host.progress.estimate import (
     PGBACKREST_PROGRESS_OPTION,
 )
@@ -77,8 +77,7 @@ def main() -> int:
     if status:
         print(reported, file=sys.stderr)
         return 1
-    with open(SETTINGS, encoding="utf-8") as stream:
-        wal_dir = json.load(stream)["wal_dir"]
+    wal_dir = read_json(SETTINGS)["wal_dir"]
     try:
         if wal_dir:
             wal_directory.create_wal_directory(options.datadir, wal_dir)
@@ -86,7 +85,3 @@ def main() -> int:
         print(f"pgbackrest-replica: Cannot set up the WAL directory: {error}", file=sys.stderr)
         return 1
     return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

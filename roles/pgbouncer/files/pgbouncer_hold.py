@@ -8,19 +8,19 @@ systemd runs `pgbouncer-hold --release` afterward to resume any pools left pause
 
 from __future__ import annotations
 
-import json
+import itertools
 import os
 import signal
 import socket
 import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
-from types import FrameType
 from typing import Any
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.errors import OperationError
 from ansible_collections.holdfast.persistence.plugins.module_utils.haproxy.runtime import send_command
 from ansible_collections.holdfast.persistence.plugins.module_utils.haproxy.stats import list_up_servers, parse_stats
+from ansible_collections.holdfast.persistence.plugins.module_utils.host.agents.json_files import read_json, write_json
 from ansible_collections.holdfast.persistence.plugins.module_utils.host.polling import Deadline
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.rest import PatroniClient, PatroniError
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.auto_resume import (
@@ -51,21 +51,9 @@ RESPONSE_SECONDS = 2.0
 stopping = threading.Event()
 
 
-def handle_sigterm(_signal: int, _frame: FrameType | None) -> None:
-    """Handle SIGTERM."""
-    stopping.set()
-
-
-def write_json(path: str, value: Any) -> None:
-    """Atomically replace a JSON file."""
-    temporary = f"{path}.new"
-    with open(temporary, "w", encoding="utf-8") as stream:
-        json.dump(value, stream)
-    os.replace(temporary, path)
-
-
-def notify_systemd_ready() -> None:
-    """Notify systemd that the unit is ready (sd_notify(3))."""
+def publish_report(report: dict[str, Any]) -> None:
+    """Write the report, then notify systemd that the unit is ready (sd_notify(3))."""
+    write_json(REPORT_PATH, report)
     address = os.environ.get("NOTIFY_SOCKET", "")
     if address:
         with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as notify:
@@ -156,8 +144,7 @@ class LeaderWatcher:
 
         The old leader is not queried: it released the lock after PostgreSQL had stopped, and it responds slowly during the shutdown.
         """
-        answers = list(self._workers.map(self._is_primary, self._candidates))
-        found = [name for name, does in zip(self._candidates, answers, strict=True) if does]
+        found = list(itertools.compress(self._candidates, self._workers.map(self._is_primary, self._candidates)))
         if not found:
             return False
         step = choose_paused_pool_action(self._old, found, self._read_haproxy_routes())
@@ -204,8 +191,7 @@ def begin_pool_pause(pools: LocalPools, config: dict[str, Any], report: dict[str
     armed, held = Deadline(config["arm"]), Deadline(config["hold"])
     if config["arm"] > 0:
         report["state"] = "armed"
-        write_json(REPORT_PATH, report)
-        notify_systemd_ready()
+        publish_report(report)
         return Deadline(config["hold"]) if pools.wait_until_paused(armed) else None
     try:
         pools.pause(config["pause_timeout"])
@@ -214,8 +200,7 @@ def begin_pool_pause(pools: LocalPools, config: dict[str, Any], report: dict[str
             f"timed out after {config['pause_timeout']:g} s with active connections: {pools.describe_busy_pools()} ({error})"
         ) from error
     report.update(state="paused", pause_took=round(held.elapsed, 3))
-    write_json(REPORT_PATH, report)
-    notify_systemd_ready()
+    publish_report(report)
     return held
 
 
@@ -245,8 +230,7 @@ def resume_paused_pools() -> int:
     """Resume any pools left paused by a hold, and return the exit status."""
     if not os.path.exists(PAUSE_MARKER):
         return 0
-    with open(CONFIG_PATH, encoding="utf-8") as config, open(PAUSE_MARKER, encoding="utf-8") as mark:
-        pools, before = LocalPools(json.load(config)), json.load(mark)
+    pools, before = LocalPools(read_json(CONFIG_PATH)), read_json(PAUSE_MARKER)
     try:
         if pools.resume(before):
             print("resumed the pools left paused by an earlier operation")
@@ -261,9 +245,8 @@ def main() -> int:
     """Run the script and return the exit status."""
     if sys.argv[1:] == ["--release"]:
         return resume_paused_pools()
-    signal.signal(signal.SIGTERM, handle_sigterm)
-    with open(CONFIG_PATH, encoding="utf-8") as stream:
-        config = json.load(stream)
+    signal.signal(signal.SIGTERM, lambda _signal, _frame: stopping.set())
+    config = read_json(CONFIG_PATH)
     report: dict[str, Any] = {"run": config["run"], "state": "refused", "reason": "", "seconds": 0.0, "pause_took": 0.0}
     status = 0
     try:
@@ -274,7 +257,3 @@ def main() -> int:
     write_json(REPORT_PATH, report)
     print(f"{report['state']} after {report['seconds']} s: {report['reason']}")
     return status
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -114,7 +114,3 @@ def main() -> int:
     update_admin_socket_link(directory, pid)
     os.kill(pid, signal.SIGHUP)
     return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -8,7 +8,6 @@ or when it comes back online.
 
 from __future__ import annotations
 
-import json
 import os
 import re
 import signal
@@ -17,6 +16,7 @@ from collections.abc import Mapping
 from typing import Any, TypeAlias
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.errors import OperationError
+from ansible_collections.holdfast.persistence.plugins.module_utils.host.agents.json_files import read_json, write_json
 from ansible_collections.holdfast.persistence.plugins.module_utils.host.agents.retries import run_forever
 from ansible_collections.holdfast.persistence.plugins.module_utils.host.polling import poll
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.local_console import (
@@ -35,7 +35,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.se
 )
 
 SETTINGS = "/etc/holdfast/pgbouncer-renew.json"
-# The settings as of the last renewal. Like the pooled connections, this file does not survive a reboot.
+# The settings as of the last time that connections were recycled. Like the pooled connections, this file does not survive a reboot.
 LAST_SETTINGS = "/run/holdfast-pgbouncer-renew/seen.json"
 POLL_SECONDS = 1.0
 RETRY_SECONDS = 2.0
@@ -72,14 +72,11 @@ def read_db_role_settings(connection: Connection) -> Rows:
 
 
 class PoolRenewer:
-    """Detects settings that have changed since the pools were last renewed."""
+    """Replaces the pools' server connections after settings have changed."""
 
     def __init__(self, settings: Mapping[str, Any], seen: str = LAST_SETTINGS) -> None:
         self._settings, self._path = settings, seen
-        self._seen: Rows = []
-        if os.path.exists(seen):
-            with open(seen, encoding="utf-8") as stream:
-                self._seen = json.load(stream)
+        self._seen: Rows = read_json(seen) if os.path.exists(seen) else []
 
     def poll_setting_changes(self) -> None:
         """Poll for changes on one connection for CONNECTION_SECONDS. Raises OSError and OperationError."""
@@ -88,32 +85,25 @@ class PoolRenewer:
                 self.renew_if_changed(read_db_role_settings(connection))
 
     def renew_if_changed(self, found: Rows) -> None:
-        """Renew the pools of databases whose settings have changed, then save the settings. Raises OperationError and OSError."""
+        """Recycle the connections to databases whose settings have changed, then save the settings. Raises OperationError and OSError."""
         if found == self._seen:
             return
         databases = find_affected_databases(parse_stored_defaults(self._seen), parse_stored_defaults(found))
         with connect_console(self._settings["console"], "", CONNECT_SECONDS) as console:
             names = recycle_server_connections(console.query, databases)
         print(f"settings changed, reconnected {', '.join(names) or 'no pools'}", flush=True)
-        with open(f"{self._path}.new", "w", encoding="utf-8") as stream:
-            json.dump(found, stream)
-        os.replace(f"{self._path}.new", self._path)
+        write_json(self._path, found)
         self._seen = found
 
 
 def main() -> int:
     """Run until terminated."""
-    with open(SETTINGS, encoding="utf-8") as stream:
-        renewer = PoolRenewer(json.load(stream))
+    recycler = PoolRenewer(read_json(SETTINGS))
     signal.signal(signal.SIGTERM, lambda _signal, _frame: sys.exit(0))
     # Wait after an error to give the primary or the network time to recover.
     run_forever(
-        renewer.poll_setting_changes,
+        recycler.poll_setting_changes,
         (OperationError, OSError),
         "cannot check for configuration changes",
         RETRY_SECONDS,
     )
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -7,13 +7,13 @@ script on every host, independently of the Ansible controller. It only acts once
 
 from __future__ import annotations
 
-import json
 import os
 import sys
 import time
 from typing import Any
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.errors import OperationError
+from ansible_collections.holdfast.persistence.plugins.module_utils.host.agents.json_files import read_json, write_json
 from ansible_collections.holdfast.persistence.plugins.module_utils.host.polling import wait_until
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.host import primary_rebalance
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.host.socket_client import SocketClient
@@ -43,8 +43,7 @@ def parse_declared_instances(config: dict[str, Any]) -> primary_rebalance.Instan
 def load_previous_run_state(path: str) -> primary_rebalance.TopologyStability:
     """Load the state saved by the previous run."""
     try:
-        with open(path, encoding="utf-8") as stream:
-            return primary_rebalance.TopologyStability(**json.load(stream))
+        return primary_rebalance.TopologyStability(**read_json(path))
     except (FileNotFoundError, ValueError, TypeError):
         # This is the first run since boot, or an interrupted run left an invalid file. Restart the quiet period.
         return primary_rebalance.TopologyStability()
@@ -52,10 +51,7 @@ def load_previous_run_state(path: str) -> primary_rebalance.TopologyStability:
 
 def save_run_state(path: str, stability: primary_rebalance.TopologyStability) -> None:
     """Save the state for the next run."""
-    temporary = f"{path}.new"
-    with open(temporary, "w", encoding="utf-8") as stream:
-        json.dump({"signature": stability.signature, "since": stability.since}, stream)
-    os.replace(temporary, path)
+    write_json(path, {"signature": stability.signature, "since": stability.since})
 
 
 def connect_to_local_nodes(config: dict[str, Any]) -> list[SocketClient]:
@@ -119,8 +115,7 @@ def rebalance_primaries(config: dict[str, Any], state_path: str) -> str:
 
 def main() -> int:
     """Run the script and return the exit status."""
-    with open(sys.argv[1] if len(sys.argv) > 1 else CONFIG, encoding="utf-8") as stream:
-        config = json.load(stream)
+    config = read_json(sys.argv[1] if len(sys.argv) > 1 else CONFIG)
     try:
         done = rebalance_primaries(config, os.path.join(os.environ["RUNTIME_DIRECTORY"], "memory.json"))
     except (OperationError, OSError) as error:

@@ -32,6 +32,7 @@ from dataclasses import asdict, replace
 from typing import TypeVar
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.errors import OperationError
+from ansible_collections.holdfast.persistence.plugins.module_utils.host.agents.json_files import read_json
 from ansible_collections.holdfast.persistence.plugins.module_utils.host.files.content import (
     fsync_path,
     read_text,
@@ -321,8 +322,7 @@ class SentinelGroupMember:
     """A server in replication mode, with the Sentinel on its host. The methods raise OperationError and OSError."""
 
     def __init__(self, settings: Mapping[str, str]) -> None:
-        with open(GROUP_CONFIG, encoding="utf-8") as stream:
-            declared = json.load(stream)
+        declared = read_json(GROUP_CONFIG)
         self._settings, self._name, self._directory = settings, declared["name"], DataDirectory(settings)
         self._node, *self._nodes = parse_endpoints([declared["node"], *declared["nodes"]])
         self._fleet = ClientPool(build_connection_options(settings, declared["sentinel_port"]))

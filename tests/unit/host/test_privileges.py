@@ -38,6 +38,7 @@ SAFE_WRITERS = {
     f"{UTILS}/backup/valkey/temporary_server.py: TemporaryServer._start_process": RUN,
     f"{UTILS}/pgbackrest/temporary_client.py: open_pgbackrest_runner": "a new directory in /var/cache, to which only root can write",
     f"{UTILS}/bytecode.py: compile_with_cache": "a directory in /run to which only its owner has access",
+    f"{UTILS}/host/agents/json_files.py: write_json": "each agent writes to a directory in /run that its own user owns",
     f"{UTILS}/host/kernel/reconcile.py: write_setting": "/proc/sys and /sys are the kernel's",
     f"{UTILS}/host/apt/probe.py: _create_apt_sandbox": "a private temporary directory",
     "plugins/modules/pgbouncer_pool.py: start_pause_unit": RUN,
@@ -45,11 +46,7 @@ SAFE_WRITERS = {
     "plugins/modules/_service_apply.py: write_build_files": "/etc and /usr/local are root's",
     "plugins/modules/_run_lock.py: acquire_lock": RUN,
     "roles/patroni/files/patroni_follow.py: replace_private_file": "the program runs as postgres",
-    "roles/patroni/files/patroni_guard.py: PersistentState.write": "the unit's RuntimeDirectory is root's",
     "roles/patroni/files/patroni_guard.py: write_probe": "the process runs as postgres",
-    "roles/pgbouncer/files/pgbouncer_hold.py: write_json": RUN,
-    "roles/pgbouncer/files/pgbouncer_renew.py: PoolRenewer.renew_if_changed": "the program runs as PgBouncer's user",
-    "roles/valkey/files/valkey_respread.py: save_run_state": "the program runs as valkey",
 }
 OWNERSHIP_CALLS = {"chown", "chmod", "truncate"}
 WRITE_FLAGS = {"O_CREAT", "O_TRUNC", "O_WRONLY", "O_RDWR", "O_APPEND"}

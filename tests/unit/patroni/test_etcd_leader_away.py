@@ -152,7 +152,7 @@ def test_untrusted_certificate_is_an_error(program: ModuleType, monkeypatch: pyt
         program.is_patroni_leader(patroni, 60)
 
 
-def test_only_the_other_members_are_woken(program: ModuleType) -> None:
+def test_only_the_other_members_are_woken(program: ModuleType, monkeypatch: pytest.MonkeyPatch) -> None:
     woken = []
 
     class Member:
@@ -181,6 +181,6 @@ def test_only_the_other_members_are_woken(program: ModuleType) -> None:
             woken.append((self.url, path, body))
             raise PatroniError(self.url, "no answer", "")
 
-    program.create_patroni_client = lambda config, url="": Member(url)
+    monkeypatch.setattr(program.agent, "create_patroni_client", lambda config, timeout, url="": Member(url))
     program.wake_patroni_peers(CONFIG)
     assert sorted(woken) == [(f"https://192.0.2.{end}:8008", "/config", {"loop_wait": 5}) for end in (12, 13)]

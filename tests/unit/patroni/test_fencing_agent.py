@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import socket
 from collections.abc import Callable
 from pathlib import Path
 from types import ModuleType
@@ -27,3 +28,17 @@ def test_only_declared_members_have_an_address(
     monkeypatch.setattr(fence, "_connect_to_etcd", lambda: None)
     monkeypatch.setattr(fence, "_read_leader", lambda _keys: found)
     assert fence._read_leader_address() == (found, address)
+
+
+def test_host_that_accepts_or_refuses_a_connection_is_reachable(load: Callable[[str], ModuleType]) -> None:
+    is_host_reachable = load("patroni_fencing").is_host_reachable
+    with socket.create_server(("127.0.0.1", 0)) as listening, socket.socket() as refusing:
+        refusing.bind(("127.0.0.1", 0))
+        assert is_host_reachable("127.0.0.1", [listening.getsockname()[1]], 5)
+        assert is_host_reachable("127.0.0.1", [refusing.getsockname()[1]], 5)
+
+
+def test_host_that_drops_connection_requests_is_unreachable(load: Callable[[str], ModuleType]) -> None:
+    # Linux drops further requests once the listen backlog is full.
+    with socket.create_server(("127.0.0.1", 0), backlog=0) as full, socket.create_connection(full.getsockname()):
+        assert not load("patroni_fencing").is_host_reachable("127.0.0.1", [full.getsockname()[1]] * 2, 0.2)
