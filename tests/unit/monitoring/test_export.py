@@ -15,7 +15,8 @@ TASKS = ROOT / "roles/monitoring/tasks/export.yml"
 
 def play(directory: Path, *options: str) -> int:
     """Run the tasks that write dashboards and certificates into `directory`/export; return how many tasks changed something."""
-    tasks = [task for task in yaml.safe_load(TASKS.read_text(encoding="utf-8")) if "scrape.yml" not in str(task)]
+    (block,) = yaml.safe_load(TASKS.read_text(encoding="utf-8"))
+    tasks = [{**block, "block": [task for task in block["block"] if "scrape.yml" not in str(task)]}]
     done = plans.play(tasks, "db1", *options, monitoring_export_dir=directory / "export", tls_dir=directory / "tls")
     assert done.returncode == 0, done.stdout + done.stderr
     return int(re.findall(r"changed=(\d+)", done.stdout)[-1])
