@@ -73,14 +73,14 @@ def find_or_define_job(options: argparse.Namespace) -> BackupJob:
 def run_job(host: BackupContext, options: argparse.Namespace) -> object:
     """Run a job now."""
     runner.convert_signals_to_errors()
-    return serialize_result(
+    return serialize_job_result(
         runner.run_job(
             BackupContext(host.config, options.set), find_or_define_job(options), ENGINES, force=options.force
         )
     )
 
 
-def back_up_now(host: BackupContext, options: argparse.Namespace) -> object:
+def create_backup_set(host: BackupContext, options: argparse.Namespace) -> object:
     """Back up several engines now as one backup set, continuing if one of them fails."""
     runner.convert_signals_to_errors()
     shared = BackupContext(host.config, options.set or clock.get_utc_time().strftime("%Y%m%dT%H%M%SZ"))
@@ -91,7 +91,7 @@ def back_up_now(host: BackupContext, options: argparse.Namespace) -> object:
         engines, options.type, options.upload, runner.choose_job_host_role(host), options.expire_protected
     ):
         try:
-            made[job.kind] = serialize_result(runner.run_job(shared, job, ENGINES))
+            made[job.kind] = serialize_job_result(runner.run_job(shared, job, ENGINES))
         except OperationError as error:
             errors.append(f"{job.kind}: {error}".rstrip("."))
     if errors:
@@ -101,7 +101,7 @@ def back_up_now(host: BackupContext, options: argparse.Namespace) -> object:
     return {"set": shared.set, "made": made, "skipped": all(entry["skipped"] for entry in made.values())}
 
 
-def serialize_result(result: JobResult) -> dict:
+def serialize_job_result(result: JobResult) -> dict:
     """Return a result as plain data."""
     return {
         "message": result.message,
@@ -242,7 +242,7 @@ def build_parser() -> argparse.ArgumentParser:
     job.add_argument("--kind", default="", help="type of ad hoc job to run")
     job.add_argument("--options", default="{}", help="options for the ad hoc job, as JSON")
     job.add_argument("--force", action="store_true", help="run even if the job is currently assigned to another host")
-    everything = add_subcommand("now", back_up_now)
+    everything = add_subcommand("now", create_backup_set)
     everything.add_argument("--set", default="", help="backup set ID (default: the current time)")
     everything.add_argument("--type", choices=["full", "diff", "incr"], default="full", help="physical backup type")
     everything.add_argument("--engines", default="postgresql,logical,valkey")

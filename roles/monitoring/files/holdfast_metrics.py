@@ -75,7 +75,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topolo
 SETTINGS = "/etc/holdfast/holdfast-metrics.json"
 # Read by holdfast-check.
 FINDINGS = "/run/holdfast-metrics/findings.json"
-GUARD = "/run/patroni-guard/record.json"
+GUARD_RECORD = "/run/patroni-guard/record.json"
 RUN_LOCK = "/run/holdfast/run.lock"
 # A playbook renews its run lock every 10 s. The lock is stale after this many seconds (see the run_lock module).
 STALE_SECONDS = 60
@@ -86,10 +86,10 @@ QUERY_SECONDS = 3.0
 # Collection intervals in cycles. Readers that need handshakes or subprocesses run less often.
 OFTEN, SELDOM, RARELY = 1, 3, 30
 # Each local Valkey server has a separate reader, named with this prefix and its port, so a loading server does not hide the others.
-VALKEY = "valkey "
+VALKEY_READER_PREFIX = "valkey "
 # Raised by malformed responses. Their messages are meaningless without context.
 FORMAT_ERRORS = (AttributeError, LookupError, TypeError)
-NODE = {name: option.get("default") for name, option in NODE_OPTIONS.items()}
+NODE_DEFAULTS = {name: option.get("default") for name, option in NODE_OPTIONS.items()}
 Results = dict[str, Any]
 run_with_timeout = partial(run, seconds=COMMAND_SECONDS)
 
@@ -155,7 +155,7 @@ def list_postgresql_readers(
 
 def select_valkey_results(answers: Results) -> list[tuple[int, Any]]:
     """Return the results from the local Valkey servers."""
-    return [answer for name, answer in answers.items() if name.startswith(VALKEY)]
+    return [answer for name, answer in answers.items() if name.startswith(VALKEY_READER_PREFIX)]
 
 
 def check_valkey_shards(desired: Mapping[str, Any], answers: Results) -> list[Results] | None:
@@ -169,7 +169,7 @@ def check_valkey_shards(desired: Mapping[str, Any], answers: Results) -> list[Re
         timeout=5,
         sentinel_port=desired.get("sentinel_port", 0),
     )
-    declared = [parse_declared_node({**NODE, **node}) for node in desired["nodes"]]
+    declared = [parse_declared_node({**NODE_DEFAULTS, **node}) for node in desired["nodes"]]
     servers = [found for _port, found in select_valkey_results(answers) if found]
     if options.sentinel_port:
         is_owner = check_owner.should_run_sentinel_checks(found[0] for found in servers)
@@ -213,14 +213,14 @@ class ComponentReaders:
             yield "postgresql", OFTEN, self.read_postgresql_state
             yield "replication", SELDOM, self.check_replication
             yield from list_postgresql_readers(self._settings["postgresql"], self._answers)
-            yield "guard", OFTEN, partial(read_optional_json, GUARD, {})
+            yield "guard", OFTEN, partial(read_optional_json, GUARD_RECORD, {})
         if has("fencing"):
             yield "fencing", OFTEN, self.has_fencing_vote
         if has("etcd"):
             yield "etcd", SELDOM, self.check_etcd
         if has("valkey"):
             for port, path in self._settings["valkey"]["servers"]:
-                yield f"{VALKEY}{port}", OFTEN, partial(self.read_valkey_state, port, path)
+                yield f"{VALKEY_READER_PREFIX}{port}", OFTEN, partial(self.read_valkey_state, port, path)
             yield "shards", SELDOM, partial(check_valkey_shards, self._settings["valkey"], self._answers)
         if has("backup"):
             yield "backup", SELDOM, partial(read_optional_json, self._settings["backup"], None)
@@ -340,7 +340,7 @@ class MetricsCollector:
         self._durations: dict[str, float] = {}
         self._errors: dict[str, str] = {}
         # Errors from the previous cycle, which have already been logged.
-        self._last_message: dict[str, str] = {}
+        self._logged_errors: dict[str, str] = {}
         self._cycle = 0
 
     def collect(self) -> None:
@@ -349,10 +349,10 @@ class MetricsCollector:
             if self._cycle % interval == 0 or name in self._errors:
                 self._run_reader(name, read)
         self._cycle += 1
-        metrics, findings = self._render_valid_results()
+        metrics, findings = self._render_without_malformed_results()
         replace_file(self._settings["file"], metrics, mode=0o644)
         replace_file(FINDINGS, findings, mode=0o644)
-        self._last_message = dict(self._errors)
+        self._logged_errors = dict(self._errors)
 
     def _run_reader(self, name: str, read: Callable[[], Any]) -> None:
         start = time.monotonic()
@@ -368,28 +368,28 @@ class MetricsCollector:
         text = str(error) or type(error).__name__
         if isinstance(error, FORMAT_ERRORS):
             text = f"unexpected response format ({type(error).__name__}: {error})"
-        if self._last_message.get(name) != text:
+        if self._logged_errors.get(name) != text:
             print(f"{name}: {text}", file=sys.stderr, flush=True)
         # Discard the stale result.
         self._answers.pop(name, None)
         self._errors[name] = text
 
-    def _render_valid_results(self) -> tuple[str, str]:
-        """Call `_render_output`, dropping any malformed results."""
+    def _render_without_malformed_results(self) -> tuple[str, str]:
+        """Call `_render_metrics_and_findings`, dropping any malformed results."""
         try:
-            return self._render_output(self._answers)
+            return self._render_metrics_and_findings(self._answers)
         except Exception:
             # Add the results one at a time to isolate the malformed ones.
             valid: Results = {}
             for name, answer in list(self._answers.items()):
                 try:
-                    self._render_output({**valid, name: answer})
+                    self._render_metrics_and_findings({**valid, name: answer})
                     valid[name] = answer
                 except Exception as error:
                     self._record_reader_failure(name, error)
-        return self._render_output(self._answers)
+        return self._render_metrics_and_findings(self._answers)
 
-    def _render_output(self, answers: Results) -> tuple[str, str]:
+    def _render_metrics_and_findings(self, answers: Results) -> tuple[str, str]:
         """Return the metrics, and the findings as JSON."""
         found, evaluated = self._evaluate_health_rules(answers)
         metrics = render_exposition_text(
@@ -416,12 +416,12 @@ class MetricsCollector:
             evaluated = [engine for engine in evaluated if engine != "host"]
         checks = {"postgresql": {"result": known("replication")}} if known("replication") else {}
         found = cluster_checks.check_cluster(
-            self._build_status(answers), checks, tuple(self._settings["certificate_days"])
+            self._build_cluster_status(answers), checks, tuple(self._settings["certificate_days"])
         )
         found += [Finding(**line) for part in ("member", "shards", "etcd", "backup") for line in known(part) or ()]
         return found, evaluated
 
-    def _build_status(self, answers: Results) -> Results:
+    def _build_cluster_status(self, answers: Results) -> Results:
         """Build the status model from locally available data."""
         known, name = answers.get, self._settings["host"]
         host = {"units": known("units", []), "lacks_firewall": known("firewall"), **(known("host") or {})}

@@ -40,7 +40,7 @@ ELECTION_SECONDS = 5.0
 # Protocol number that marks this agent's routes. It is unassigned in /etc/iproute2/rt_protos.
 ROUTE_PROTOCOL = "199"
 # Additional time for which a failed fencing attempt blocks other members from retrying.
-SPARE_SECONDS = 60
+RETRY_BLOCK_SECONDS = 60
 REACHABLE_ERRNOS = (0, errno.ECONNREFUSED, errno.ECONNRESET)
 
 
@@ -112,7 +112,7 @@ class FencingAgent:
         self._keys: Keyspace | None = None
         # The host failure may also leave etcd without a leader, so read etcd in the background to avoid delaying the probes.
         self._worker = ThreadPoolExecutor(max_workers=1)
-        self._reading: Any = None
+        self._leader_query: Any = None
 
     def _connect_to_etcd(self) -> Keyspace:
         if self._keys is None:
@@ -131,18 +131,18 @@ class FencingAgent:
 
     def run_cycle(self) -> None:
         """Run one monitoring cycle."""
-        if self._reading is None:
-            self._reading = self._worker.submit(self._read_leader_address)
+        if self._leader_query is None:
+            self._leader_query = self._worker.submit(self._read_leader_address)
         leader = self._state.leader
-        if self._reading.done():
-            reading, self._reading = self._reading, None
+        if self._leader_query.done():
+            reading, self._leader_query = self._leader_query, None
             leader, self._address = reading.result()
         begun = time.monotonic()
-        inspect = bool(leader and leader.name != self._name and self._address)
-        answered = not inspect or is_host_reachable(self._address, self._settings["ports"], PROBE_SECONDS)
+        has_remote_leader = bool(leader and leader.name != self._name and self._address)
+        answered = not has_remote_leader or is_host_reachable(self._address, self._settings["ports"], PROBE_SECONDS)
         self._state = fencing.record_leader_probe(self._state, leader, answered, begun)
         if leader and fencing.is_leader_unreachable(self._state, self._settings["silence"], time.monotonic()):
-            self._handle_unreachable_leader(leader)
+            self._vote_and_fence_leader(leader)
         elif self._state.unreachable_since is None:
             self._last_message = ""
 
@@ -159,7 +159,7 @@ class FencingAgent:
         keys.put(fencing.VOTES + self._name, leader.lease, self._lease)
         return {name: entry.value for name, entry in keys.get_by_prefix(fencing.VOTES).items()}
 
-    def _handle_unreachable_leader(self, leader: fencing.LeaderLease) -> None:
+    def _vote_and_fence_leader(self, leader: fencing.LeaderLease) -> None:
         keys = self._connect_to_etcd()
         votes = self._vote_to_fence(keys, leader)
         urls = {name: url for name, url in agent.read_api_urls(keys).items() if name != leader.name}
@@ -169,7 +169,7 @@ class FencingAgent:
             self._log_if_changed(f"{leader.name} is unreachable but will not be fenced: {reason}")
             return
         # Keep the token until it expires, whatever the outcome, so that the same leader is not fenced repeatedly.
-        token = keys.grant_lease(int(self._settings["timeout"]) + SPARE_SECONDS)
+        token = keys.grant_lease(int(self._settings["timeout"]) + RETRY_BLOCK_SECONDS)
         if not keys.create(fencing.TOKEN + leader.lease, f"{self._name} is fencing {leader.name}", token):
             keys.revoke_lease(token)
             self._log_if_changed(

@@ -173,9 +173,9 @@ class LeaderWatcher:
                     self._config = yaml.safe_load(stream)
                 self._keys = agent.connect_to_etcd_keyspace(self._config, REQUEST_SECONDS)
             with self._keys.watch(agent.LEADER, IDLE_SECONDS) as changes:
-                self._handle_leader(self._keys, self._keys.get(agent.LEADER))
+                self._follow_new_leader(self._keys, self._keys.get(agent.LEADER))
                 for found in changes:
-                    self._handle_leader(self._keys, found)
+                    self._follow_new_leader(self._keys, found)
             clean_up = functools.partial(clean_up_replication_slots, self._server, self._keys)
             self._slot_error = call_and_log_errors(
                 clean_up, (OperationError,), "cannot clean up replication slots", self._slot_error
@@ -189,7 +189,7 @@ class LeaderWatcher:
             except OperationError as error:
                 print(f"cannot check for new replicas, will retry: {error}", flush=True)
 
-    def _handle_leader(self, keys: Keyspace, found: KeyEntry | None) -> None:
+    def _follow_new_leader(self, keys: Keyspace, found: KeyEntry | None) -> None:
         if found is None or found.value == self._leader:
             return
         known, self._leader = self._leader, found.value
@@ -213,6 +213,6 @@ def main() -> int:
     signal.signal(signal.SIGTERM, lambda _signal, _frame: sys.exit(0))
     # The import must not delay a failover.
     load_driver()
-    follower = LeaderWatcher(server)
+    watcher = LeaderWatcher(server)
     # Wait after an error to give etcd or the network time to recover.
-    run_forever(follower.watch, (EtcdError, OSError), "cannot watch the leader key", RETRY_SECONDS)
+    run_forever(watcher.watch, (EtcdError, OSError), "cannot watch the leader key", RETRY_SECONDS)

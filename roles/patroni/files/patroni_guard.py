@@ -50,7 +50,7 @@ USER = "postgres"
 # Protocol 3.0 (PostgreSQL manual, "Message Formats"). The probe does not log in, so it needs no driver.
 STARTUP_MESSAGE = b"\0\0\0\x29\0\3\0\0user\0postgres\0database\0postgres\0\0"
 # pg_basebackup, pg_rewind and pgBackRest skip files with this prefix.
-PROBE = "pgsql_tmp.holdfast-guard"
+PROBE_FILE = "pgsql_tmp.holdfast-guard"
 PROBE_BYTES = 65536
 # The Terminate message of the PostgreSQL protocol.
 TERMINATE_MESSAGE = b"X\0\0\0\4"
@@ -59,7 +59,7 @@ REQUEST_SECONDS = 2.0
 KILL_SECONDS = 3.0
 # PostgreSQL has been killed, so a reset would only take down the host's other services. The guard's sandbox has no devices,
 # and the device is busy until Patroni has exited. If this fails, the journal has the reason and the watchdog resets the host.
-DISARM = [
+DISARM_WATCHDOG = [
     *("systemd-run", "--quiet", "--collect", "--property=Restart=on-failure", "--property=RestartSec=500ms"),
     *("/usr/local/lib/holdfast/watchdog", "disarm"),
 ]
@@ -69,8 +69,8 @@ CLOCK_STEP_SECONDS = 1.0
 LEASE_SECONDS = 60
 # Memory is checked often enough to catch queries that grow at this rate.
 MIB_PER_SECOND = 6000
-TOKEN = "guard/out"
-UNHEALTHY = "guard/sick/"
+STEP_DOWN_KEY = "guard/out"
+UNHEALTHY_PREFIX = "guard/sick/"
 
 
 def read_boot_clock() -> float:
@@ -105,14 +105,14 @@ def probe_postgresql(path: str, seconds: float) -> guard.HealthProbeResult:
     return guard.HealthProbeResult(subject)
 
 
-def write_probe(directory: str, minimum: int) -> str:
+def probe_directory(directory: str, minimum: int) -> str:
     """Write and fsync a probe file, and return a description of the problem, if any.
 
     An otherwise empty directory is left empty, because the probe file would make a pending restore or base backup fail.
     """
-    path = os.path.join(directory, PROBE)
+    path = os.path.join(directory, PROBE_FILE)
     try:
-        if all(entry.name == PROBE for entry in os.scandir(directory)):
+        if all(entry.name == PROBE_FILE for entry in os.scandir(directory)):
             with contextlib.suppress(FileNotFoundError):
                 os.unlink(path)
             return ""
@@ -144,7 +144,7 @@ class DiskProbe:
 
     def __init__(self, subject: str, directory: str, minimum: int, apart_from: str = "") -> None:
         self.subject, self._directory, self._minimum, self._apart_from = subject, directory, minimum, apart_from
-        self._waiting = False
+        self._is_probe_pending = False
         question, self._request_pipe = os.pipe()
         self._result_pipe, answer = os.pipe()
         self._child = os.fork()
@@ -166,23 +166,23 @@ class DiskProbe:
             os.setuid(user.pw_uid)
             while os.read(question, 1):
                 same = self._apart_from and get_device_id(self._directory) == get_device_id(self._apart_from)
-                os.write(answer, (("" if same else write_probe(self._directory, self._minimum)) + "\n").encode())
+                os.write(answer, (("" if same else probe_directory(self._directory, self._minimum)) + "\n").encode())
             status = 0
         finally:
             os._exit(status)
 
     def request_probe(self) -> None:
         """Request a probe unless one is still pending."""
-        if not self._waiting:
+        if not self._is_probe_pending:
             os.write(self._request_pipe, b"?")
-            self._waiting = True
+            self._is_probe_pending = True
 
     def read_result(self, seconds: float) -> guard.HealthProbeResult:
         """Wait up to `seconds` for the probe result and return it."""
         ready, _write, _error = select.select([self._result_pipe], [], [], seconds)
         if not ready:
             return guard.HealthProbeResult(self.subject, "timed out on a test write", is_hung=True)
-        self._waiting = False
+        self._is_probe_pending = False
         text = os.read(self._result_pipe, 4096)
         if not text:
             raise OSError(f"the probe process for {self._directory} has exited")
@@ -254,7 +254,7 @@ class PatroniService:
             if not self.wait_until_stopped(KILL_SECONDS):
                 self._run_systemctl("kill", "--signal=KILL", UNIT)
                 if watchdog.get("mode", "off") != "off":
-                    subprocess.run([*DISARM, watchdog["device"]], timeout=30, check=False)
+                    subprocess.run([*DISARM_WATCHDOG, watchdog["device"]], timeout=30, check=False)
         # Patroni can exit while PostgreSQL is still running.
         self._kill_postgresql(group)
 
@@ -289,13 +289,13 @@ def kill_session_if_memory_low(minimum: int, signalled: set[int]) -> None:
         sleep(pause)
 
 
-def watch_memory(minimum: int) -> None:
+def prevent_out_of_memory(minimum: int) -> None:
     """Monitor memory indefinitely. This needs its own thread, because the other checks can block for seconds."""
     signalled = set[int]()
     run_forever(lambda: kill_session_if_memory_low(minimum, signalled), (OSError,), "cannot check memory", 0)
 
 
-class PersistentState:
+class StepDownRecord:
     """State that survives a guard restart: whether and when the guard stopped Patroni."""
 
     def __init__(self, path: str) -> None:
@@ -312,22 +312,22 @@ class PersistentState:
         write_json(self._path, {"phase": phase, "left": step_down_times})
 
 
-class GuardBase:
+class MemberMonitor:
     """The guard's probes and its connections to Patroni and etcd."""
 
     def __init__(self, settings: dict[str, Any], directory: str) -> None:
         self._settings = settings
         self._thresholds = guard.HealthThresholds(settings["failures"], settings["rest"])
-        self._record = PersistentState(os.path.join(directory, "record.json"))
+        self._record = StepDownRecord(os.path.join(directory, "record.json"))
         self._state = guard.HealthGuardState(step_down_times=self._record.step_down_times)
         self._service = PatroniService(settings["stop_timeout"])
         self._config: dict[str, Any] = {}
         self._config_time = 0
         self._keys: Keyspace | None = None
         self._lease = ""
-        self._reported = ""
-        self._gone = True
-        self._clock = read_clock_offset()
+        self._last_log_key = ""
+        self._was_stopped = True
+        self._clock_offset = read_clock_offset()
         minimum, data = settings["minimum_free"] * MEBIBYTE, settings["data_dir"]
         self._disks = [
             DiskProbe("the data file system", data, minimum),
@@ -343,9 +343,9 @@ class GuardBase:
 
     def _log_if_changed(self, key: str, text: str) -> None:
         """Log a message unless its key matches the previous one."""
-        if key != self._reported:
+        if key != self._last_log_key:
             print(text, flush=True)
-        self._reported = key
+        self._last_log_key = key
 
     def _read_patroni_config(self) -> dict[str, Any]:
         """Return Patroni's configuration, rereading it only after a change so that a hung disk does not block the guard."""
@@ -388,55 +388,55 @@ class GuardBase:
         return str(self._config["name"])
 
 
-class Guard(GuardBase):
+class FailoverGuard(MemberMonitor):
     """The guard's state machine. Methods raise OSError, EtcdError and PatroniError, and are retried on the next cycle."""
 
     def run_cycle(self) -> None:
         """Run one monitoring cycle."""
-        self.handle_clock_jump()
+        self.wake_patroni_after_clock_jump()
         found = self._run_probes()
-        gone = any(finding.is_stopped for finding in found)
-        if gone and not self._gone and not self._record.phase:
+        is_stopped = any(finding.is_stopped for finding in found)
+        if is_stopped and not self._was_stopped and not self._record.phase:
             self._trigger_patroni_ha_loop()
-        self._gone = gone
+        self._was_stopped = is_stopped
         self._state, verdict = guard.evaluate_health_probes(self._state, found, self._thresholds, read_boot_clock())
         if self._record.phase == "out":
             self._wait_for_host_recovery(verdict)
         elif self._record.phase == "returning":
             self._finish_rejoin()
         elif verdict.problem:
-            self._handle_unhealthy_host(verdict)
-        elif self._reported:
+            self._step_down_if_possible(verdict)
+        elif self._last_log_key:
             self._log_if_changed("", "all health checks are passing again")
             self._revoke_etcd_lease()
 
-    def handle_clock_jump(self) -> None:
+    def wake_patroni_after_clock_jump(self) -> None:
         """Wake Patroni if the system clock has jumped.
 
         Patroni uses the wall clock for its HA loop and leader lock (schedule_next_run and is_leader in 4.0 and 4.1). If the clock moves
         back an hour, Patroni sleeps for an hour. If it moves forward, Patroni treats the lock as expired until the next cycle.
         """
-        step = read_clock_offset() - self._clock
+        step = read_clock_offset() - self._clock_offset
         if abs(step) < CLOCK_STEP_SECONDS:
-            self._clock += step
+            self._clock_offset += step
         elif self._trigger_patroni_ha_loop():
-            self._clock += step
+            self._clock_offset += step
             print(f"the system clock jumped by {step:+.0f} s: triggered Patroni's HA loop", flush=True)
 
-    def _handle_unhealthy_host(self, verdict: guard.HealthVerdict) -> None:
+    def _step_down_if_possible(self, verdict: guard.HealthVerdict) -> None:
         keys = self._connect_to_etcd()
-        keys.put(UNHEALTHY + self._member_name, verdict.problem, self._lease)
+        keys.put(UNHEALTHY_PREFIX + self._member_name, verdict.problem, self._lease)
         if not self._has_leader_lock(keys):
             self._log_if_changed(
                 f"sick: {verdict.problem}", f"{verdict.problem}; taking no action because this host is not the leader"
             )
             return
-        token = keys.get(TOKEN)
+        token = keys.get(STEP_DOWN_KEY)
         try:
             reason = self._find_step_down_blocker(keys, token.value if token else "")
         except PatroniError as error:
             reason = str(error)
-        if not reason and token is None and not keys.create(TOKEN, self._member_name, self._lease):
+        if not reason and token is None and not keys.create(STEP_DOWN_KEY, self._member_name, self._lease):
             reason = "another host is stepping down"
         if reason:
             self._log_if_changed(f"stays: {reason}", f"{verdict.problem}; not stepping down: {reason}")
@@ -448,7 +448,7 @@ class Guard(GuardBase):
         others = [url for name, url in agent.read_api_urls(keys).items() if name != self._member_name]
         view = agent.fetch_cluster_view(self._config, others, REQUEST_SECONDS)
         return guard.find_step_down_blocker(
-            view.cluster, self._member_name, view.is_synchronous_mode, set(keys.get_by_prefix(UNHEALTHY)), token
+            view.cluster, self._member_name, view.is_synchronous_mode, set(keys.get_by_prefix(UNHEALTHY_PREFIX)), token
         )
 
     def _step_down(self, verdict: guard.HealthVerdict, keys: Keyspace) -> None:
@@ -472,11 +472,11 @@ class Guard(GuardBase):
 
     def _wait_for_host_recovery(self, verdict: guard.HealthVerdict) -> None:
         keys = self._connect_to_etcd()
-        keys.put(TOKEN, self._member_name, self._lease)
+        keys.put(STEP_DOWN_KEY, self._member_name, self._lease)
         if verdict.problem:
-            keys.put(UNHEALTHY + self._member_name, verdict.problem, self._lease)
+            keys.put(UNHEALTHY_PREFIX + self._member_name, verdict.problem, self._lease)
         else:
-            keys.delete(UNHEALTHY + self._member_name)
+            keys.delete(UNHEALTHY_PREFIX + self._member_name)
         if self._service.read_unit_state() == "active":
             # Either the guard was killed while stopping Patroni, or an operator started Patroni.
             if self._has_leader_lock(keys) and verdict.problem:
@@ -493,7 +493,7 @@ class Guard(GuardBase):
         try:
             self._create_patroni_client().get("/health")
         except PatroniError:
-            keys.put(TOKEN, self._member_name, self._lease)
+            keys.put(STEP_DOWN_KEY, self._member_name, self._lease)
             if self._service.read_unit_state() in ("inactive", "failed") and guard.is_ready_to_rejoin(
                 self._state, self._thresholds, read_boot_clock()
             ):
@@ -508,11 +508,11 @@ def main() -> int:
     """Run until terminated."""
     settings = read_json(SETTINGS)
     signal.signal(signal.SIGTERM, lambda _signal, _frame: sys.exit(0))
-    observer = Guard(settings, os.environ["RUNTIME_DIRECTORY"])
+    failover_guard = FailoverGuard(settings, os.environ["RUNTIME_DIRECTORY"])
     if settings.get("minimum_memory", 0) > 0:
-        threading.Thread(target=watch_memory, args=(settings["minimum_memory"],), daemon=True).start()
+        threading.Thread(target=prevent_out_of_memory, args=(settings["minimum_memory"],), daemon=True).start()
     errors = (EtcdError, PatroniError, OSError, struct.error, subprocess.TimeoutExpired)
     last_error = ""
     for _cycle in tick_at_fixed_rate(settings["interval"], min_pause=0.1):
-        last_error = call_and_log_errors(observer.run_cycle, errors, "guard cycle failed", last_error)
+        last_error = call_and_log_errors(failover_guard.run_cycle, errors, "guard cycle failed", last_error)
     return 0

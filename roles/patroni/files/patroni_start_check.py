@@ -31,11 +31,11 @@ POLL_SECONDS = 0.5
 # Then `systemctl start` reports the failure, and systemd tries again.
 WAIT_SECONDS = 25.0
 # While etcd has no record of the cluster, waiting members publish their positions under this prefix.
-POSITIONS = "positions/"
+POSITIONS_PREFIX = "positions/"
 LEASE_SECONDS = 60
-OVERRIDE = "holdfast-accept-data-loss"
+OVERRIDE_FILE = "holdfast-accept-data-loss"
 # ControlFileData in PostgreSQL's src/include/catalog/pg_control.h: the system identifier and the DBState.
-CONTROL = struct.Struct("=Q8xi")
+PG_CONTROL_LAYOUT = struct.Struct("=Q8xi")
 SHUT_DOWN, SHUTTING_DOWN, IN_CRASH_RECOVERY, IN_PRODUCTION = 1, 3, 4, 6
 
 
@@ -49,7 +49,7 @@ class DataDirectory:
     def read_pg_control(self) -> tuple[str, int]:
         """Return the system identifier and the DBState, or an empty string and 0 if there is no data."""
         content = self._control.read_bytes() if self._control.exists() else b""
-        system, state = CONTROL.unpack_from(content) if len(content) >= CONTROL.size else ("", 0)
+        system, state = PG_CONTROL_LAYOUT.unpack_from(content) if len(content) >= PG_CONTROL_LAYOUT.size else ("", 0)
         # A base backup has the state of the server that it was taken from.
         return str(system), 0 if (self.path / "backup_label").exists() else state
 
@@ -100,8 +100,8 @@ def find_start_blocker(config: Mapping[str, Any], peers: Mapping[str, str], data
     entries = keys.get_by_prefix("")
     values = {key: entry.value for key, entry in entries.items()}
     records, leader = outdated_data.parse_dcs_state(values), values.get(agent.LEADER, "")
-    if records.is_lost and POSITIONS + name not in values:
-        keys.put(POSITIONS + name, json.dumps(own), keys.grant_lease(LEASE_SECONDS))
+    if records.is_lost and POSITIONS_PREFIX + name not in values:
+        keys.put(POSITIONS_PREFIX + name, json.dumps(own), keys.grant_lease(LEASE_SECONDS))
     # Patroni promotes neither an empty member nor one with another cluster's data.
     if not system or (values.get("initialize") or system) != system:
         return ""
@@ -121,9 +121,9 @@ def find_start_blocker(config: Mapping[str, Any], peers: Mapping[str, str], data
             zip(peers, workers.map(lambda url: query_patroni_member(config, url), peers.values()), strict=True)
         )
     published = {
-        peer: outdated_data.WalPosition(*json.loads(values[POSITIONS + peer]))
+        peer: outdated_data.WalPosition(*json.loads(values[POSITIONS_PREFIX + peer]))
         for peer in peers
-        if POSITIONS + peer in values
+        if POSITIONS_PREFIX + peer in values
     }
     positions = {peer: outdated_data.parse_wal_position(states[peer], system) or published.get(peer) for peer in peers}
     reason = outdated_data.find_election_blocker(
@@ -137,9 +137,11 @@ def find_start_blocker(config: Mapping[str, Any], peers: Mapping[str, str], data
 
 def main() -> int:
     """Return 0 if Patroni may start, or 1 if it still may not after WAIT_SECONDS."""
-    config, settings = (yaml.safe_load(Path(path).read_text(encoding="utf-8")) for path in (agent.CONFIG_PATH, SETTINGS))
+    config, settings = (
+        yaml.safe_load(Path(path).read_text(encoding="utf-8")) for path in (agent.CONFIG_PATH, SETTINGS)
+    )
     signal.signal(signal.SIGTERM, lambda _signal, _frame: sys.exit(1))
-    data, override = DataDirectory(config["postgresql"]["data_dir"]), Path(settings["run_dir"], OVERRIDE)
+    data, override = DataDirectory(config["postgresql"]["data_dir"]), Path(settings["run_dir"], OVERRIDE_FILE)
     if not settings["peers"] or data.is_in_use():
         return 0
     deadline, logged = Deadline(WAIT_SECONDS), ""

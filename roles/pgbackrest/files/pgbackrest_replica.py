@@ -29,7 +29,7 @@ SETTINGS = "/etc/holdfast/pgbackrest-replica.json"
 INFO_SECONDS = 60
 
 
-def identify_primary(connstring: str) -> tuple[int, int]:
+def query_primary_identity(connstring: str) -> tuple[int, int]:
     """Return the primary's system identifier and timeline. Raises OperationError."""
     # Patroni's connection string also has the TLS options. A physical replication connection has no database to inherit settings from.
     parameters = {"dsn": connstring, "replication": "true", **dict.fromkeys(("host", "port", "user", "dbname"))}
@@ -41,7 +41,7 @@ def identify_primary(connstring: str) -> tuple[int, int]:
 def find_backup_problem(scope: str, connstring: str) -> str:
     """Return the reason the newest backup cannot be used, or an empty string."""
     try:
-        identity = identify_primary(connstring)
+        identity = query_primary_identity(connstring)
         reported = subprocess.run(
             ["pgbackrest", f"--stanza={scope}", "--log-level-console=off", "--output=json", "info"],
             capture_output=True,

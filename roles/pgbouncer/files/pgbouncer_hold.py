@@ -48,7 +48,7 @@ POLL_SECONDS = 0.1
 ARMED_POLL_SECONDS = 0.05
 RESPONSE_SECONDS = 2.0
 
-stopping = threading.Event()
+stop_requested = threading.Event()
 
 
 def publish_report(report: dict[str, Any]) -> None:
@@ -95,10 +95,10 @@ class LocalPools:
     def wait_until_paused(self, deadline: Deadline) -> bool:
         """Wait for an external pause and return whether one occurred. Assume it did if PgBouncer cannot report its state."""
         with connect_console(self._socket, self._user, RESPONSE_SECONDS) as console:
-            while not stopping.is_set() and not deadline.is_expired:
+            while not stop_requested.is_set() and not deadline.is_expired:
                 if is_paused(console) is not False:
                     return True
-                stopping.wait(ARMED_POLL_SECONDS)
+                stop_requested.wait(ARMED_POLL_SECONDS)
         return False
 
     def resume(self, before: list[str]) -> bool:
@@ -119,7 +119,7 @@ class LocalPools:
         return ", ".join(busy) or "none"
 
 
-class LeaderWatcher:
+class NewPrimaryWatcher:
     """Monitors the Patroni leader and the local HAProxy routes."""
 
     def __init__(self, config: dict[str, Any]) -> None:
@@ -174,15 +174,15 @@ class LeaderWatcher:
             print(f"cannot update HAProxy, relying on its health checks: {error}", file=sys.stderr)
 
 
-def wait_for_new_primary(watch: LeaderWatcher | None, deadline: Deadline) -> str:
+def wait_for_new_primary(watch: NewPrimaryWatcher | None, deadline: Deadline) -> str:
     """Wait until the pools can resume, and return the reason."""
-    stopping.wait(min(DEMOTION_SECONDS, deadline.remaining))
-    while not stopping.is_set():
+    stop_requested.wait(min(DEMOTION_SECONDS, deadline.remaining))
+    while not stop_requested.is_set():
         if deadline.is_expired:
             return "timeout"
         if watch and watch.route_to_new_primary():
             return "new primary"
-        stopping.wait(POLL_SECONDS)
+        stop_requested.wait(POLL_SECONDS)
     return "requested"
 
 
@@ -207,7 +207,7 @@ def begin_pool_pause(pools: LocalPools, config: dict[str, Any], report: dict[str
 def pause_pools_temporarily(config: dict[str, Any], report: dict[str, Any]) -> None:
     """Pause the pools, wait, and resume them, updating `report`. Raises OperationError and PatroniError."""
     pools = LocalPools(config)
-    watch = LeaderWatcher(config) if config["leader"] else None
+    watch = NewPrimaryWatcher(config) if config["leader"] else None
     if pools.is_paused():
         raise OperationError("the pools are already paused (resume them on the admin console or with pgbouncer_pool)")
     before = pools.list_paused_databases()
@@ -245,7 +245,7 @@ def main() -> int:
     """Run the script and return the exit status."""
     if sys.argv[1:] == ["--release"]:
         return resume_paused_pools()
-    signal.signal(signal.SIGTERM, lambda _signal, _frame: stopping.set())
+    signal.signal(signal.SIGTERM, lambda _signal, _frame: stop_requested.set())
     config = read_json(CONFIG_PATH)
     report: dict[str, Any] = {"run": config["run"], "state": "refused", "reason": "", "seconds": 0.0, "pause_took": 0.0}
     status = 0

@@ -18,8 +18,8 @@ from pathlib import Path
 from ansible_collections.holdfast.persistence.plugins.module_utils.host.polling import Deadline
 
 # Contains the PID of the process to replace. The file is owned by root, and this script only reads it.
-REQUEST = Path("/run/holdfast/pgbouncer-takeover")
-SERVE = Path("/usr/local/lib/holdfast/pgbouncer/pgbouncer-serve")
+TAKEOVER_REQUEST = Path("/run/holdfast/pgbouncer-takeover")
+START_SCRIPT = Path("/usr/local/lib/holdfast/pgbouncer/pgbouncer-serve")
 LISTEN_SECONDS = 10.0
 POLL_SECONDS = 0.1
 DRAIN_POLL_SECONDS = 5.0
@@ -28,7 +28,7 @@ DRAIN_POLL_SECONDS = 5.0
 def is_takeover_requested(pid: int) -> bool:
     """Return whether a takeover has been requested for this PID."""
     try:
-        return REQUEST.read_text(encoding="ascii").strip() == str(pid)
+        return TAKEOVER_REQUEST.read_text(encoding="ascii").strip() == str(pid)
     except FileNotFoundError:
         return False
 
@@ -51,7 +51,7 @@ def wait_until_listening(console: Path, pid: int) -> str:
     return ""
 
 
-def notify_systemd(pid: int) -> None:
+def send_main_pid_to_systemd(pid: int) -> None:
     """Send the new MAINPID to systemd and wait until it has been processed (BARRIER=1 in sd_notify(3))."""
     address = os.environ["NOTIFY_SOCKET"].replace("@", "\0", 1)
     reader, writer = os.pipe()
@@ -93,12 +93,12 @@ def update_admin_socket_link(directory: Path, pid: int) -> None:
 
 def hand_over_to_new_process(directory: Path, old: int) -> int:
     """Hand over to a new process and return the exit status."""
-    new = start_detached_process(SERVE)
+    new = start_detached_process(START_SCRIPT)
     if problem := wait_until_listening(get_admin_socket_path(directory, new), new):
         print(f"{problem}; keeping the old process", file=sys.stderr)
         return 1
     update_admin_socket_link(directory, new)
-    notify_systemd(new)
+    send_main_pid_to_systemd(new)
     # In PgBouncer 1.23 and later, SIGTERM stops accepting connections and waits for clients. Older versions need another signal.
     os.kill(old, signal.Signals[f"SIG{os.environ['PGBOUNCER_DRAIN_SIGNAL']}"])
     schedule_drain_timeout(old, float(os.environ["PGBOUNCER_DRAIN_SECONDS"]))

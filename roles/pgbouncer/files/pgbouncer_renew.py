@@ -71,7 +71,7 @@ def read_db_role_settings(connection: Connection) -> Rows:
     return sorted(map(list, connection.fetch_rows(QUERY)))
 
 
-class PoolRenewer:
+class ServerConnectionRecycler:
     """Replaces the pools' server connections after settings have changed."""
 
     def __init__(self, settings: Mapping[str, Any], seen: str = LAST_SETTINGS) -> None:
@@ -82,9 +82,9 @@ class PoolRenewer:
         """Poll for changes on one connection for CONNECTION_SECONDS. Raises OSError and OperationError."""
         with connect_to_primary(self._settings) as connection:
             for _attempt in poll(CONNECTION_SECONDS, POLL_SECONDS):
-                self.renew_if_changed(read_db_role_settings(connection))
+                self.recycle_if_settings_changed(read_db_role_settings(connection))
 
-    def renew_if_changed(self, found: Rows) -> None:
+    def recycle_if_settings_changed(self, found: Rows) -> None:
         """Recycle the connections to databases whose settings have changed, then save the settings. Raises OperationError and OSError."""
         if found == self._seen:
             return
@@ -98,7 +98,7 @@ class PoolRenewer:
 
 def main() -> int:
     """Run until terminated."""
-    recycler = PoolRenewer(read_json(SETTINGS))
+    recycler = ServerConnectionRecycler(read_json(SETTINGS))
     signal.signal(signal.SIGTERM, lambda _signal, _frame: sys.exit(0))
     # Wait after an error to give the primary or the network time to recover.
     run_forever(

@@ -40,7 +40,7 @@ def parse_declared_instances(config: dict[str, Any]) -> primary_rebalance.Instan
     }
 
 
-def load_previous_run_state(path: str) -> primary_rebalance.TopologyStability:
+def load_topology_stability(path: str) -> primary_rebalance.TopologyStability:
     """Load the state saved by the previous run."""
     try:
         return primary_rebalance.TopologyStability(**read_json(path))
@@ -49,7 +49,7 @@ def load_previous_run_state(path: str) -> primary_rebalance.TopologyStability:
         return primary_rebalance.TopologyStability()
 
 
-def save_run_state(path: str, stability: primary_rebalance.TopologyStability) -> None:
+def save_topology_stability(path: str, stability: primary_rebalance.TopologyStability) -> None:
     """Save the state for the next run."""
     write_json(path, {"signature": stability.signature, "since": stability.since})
 
@@ -88,18 +88,18 @@ def rebalance_primaries(config: dict[str, Any], state_path: str) -> str:
     servers = connect_to_local_nodes(config)
     views = [query_cluster_view(server) for server in servers]
     if not servers or len(views) < len(config["sockets"]) or len({view.topology_digest for view in views}) > 1:
-        save_run_state(state_path, primary_rebalance.TopologyStability())
+        save_topology_stability(state_path, primary_rebalance.TopologyStability())
         return ""
     now = time.clock_gettime(time.CLOCK_BOOTTIME)
     decision = primary_rebalance.plan_rebalance(
         views[0],
         parse_declared_instances(config),
-        load_previous_run_state(state_path),
+        load_topology_stability(state_path),
         replicas=config["replicas"],
         now=now,
         quiet=config["quiet"],
     )
-    save_run_state(state_path, decision.stability)
+    save_topology_stability(state_path, decision.stability)
     # Open slots only appear in the replica's own view. Postpone the promotion until their migration is complete.
     local = {view.myself.id: server for view, server in zip(views, servers, strict=True) if not view.myself.marks}
     server = local.get(decision.promote)

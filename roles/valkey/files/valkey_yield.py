@@ -71,7 +71,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topolo
 Result = TypeVar("Result")
 # The record of a clean shutdown in the data directory, removed at the next start.
 SHUTDOWN_RECORD = "shut-down"
-NODES = "nodes.conf"
+NODES_FILE = "nodes.conf"
 PROTECTED_NODES = "cluster/nodes.conf"
 # There is no notification of an election, so the replicas are polled at this interval.
 POLL_SECONDS = 0.2
@@ -130,7 +130,7 @@ def query_server_state(endpoint: Endpoint, options: ConnectionOptions) -> Server
         return None
 
 
-def retry_and_log(attempt: Callable[[float], Result], seconds: float) -> Result:
+def retry_and_log_reasons(attempt: Callable[[float], Result], seconds: float) -> Result:
     """Call attempt with the elapsed seconds until it raises no OperationError, and log each new reason. Raises the last one on timeout."""
     deadline, logged = Deadline(seconds), ""
     while True:
@@ -200,7 +200,7 @@ class DataDirectory:
         """Replace the record of the last shutdown."""
         replace_file(self.get_path(SHUTDOWN_RECORD), json.dumps(asdict(shutdown)), mode=0o640)
 
-    def assess_data_files(self) -> startup_gate.DiskState:
+    def classify_data_files(self) -> startup_gate.DiskState:
         """Return the state of the data files."""
         files = self.list_data_files()
         written = max((os.path.getmtime(self.get_path(name)) for name in files), default=0)
@@ -209,22 +209,22 @@ class DataDirectory:
         )
 
 
-class StartingClusterNode:
+class ClusterNodeStartupGate:
     """A server in cluster mode that is about to start."""
 
     def __init__(self, settings: Mapping[str, str]) -> None:
-        self._directory, self._fleet = DataDirectory(settings), ClientPool(build_connection_options(settings))
+        self._directory, self._clients = DataDirectory(settings), ClientPool(build_connection_options(settings))
         self._settings, self._election_timeout = settings, startup_gate.compute_election_timeout(settings)
-        self._requested = -float(FAILOVER_SECONDS)
+        self._failover_requested_at = -float(FAILOVER_SECONDS)
 
     def wait_until_safe_to_start(self) -> None:
         """Block until starting cannot erase a replica's data, promoting one if necessary. Raises OperationError, OSError."""
-        with self._fleet:
-            if message := retry_and_log(self._try_start, ATTEMPT_SECONDS + self._election_timeout):
+        with self._clients:
+            if message := retry_and_log_reasons(self._require_safe_start, ATTEMPT_SECONDS + self._election_timeout):
                 print(message)
         self._directory.remove_files(startup_files.FORCE_START_MARKER, startup_files.FIRST_START_MARKER)
 
-    def _try_start(self, waited: float) -> str:
+    def _require_safe_start(self, waited: float) -> str:
         if self._directory.has_file(startup_files.FORCE_START_MARKER):
             return "Starting with the local data, because the start was forced."
         own, where = self._read_nodes_conf(), resolve_own_endpoint(self._settings)
@@ -233,39 +233,39 @@ class StartingClusterNode:
             peers = {node: peer for node, peer in zip(others, pool.map(self._query_peer, others), strict=True) if peer}
         if others and not (own or peers or self._directory.has_file(startup_files.FIRST_START_MARKER)):
             raise OperationError(
-                f"{NODES} is lost, and no other node can confirm that this one owns no slots", startup_gate.RUNBOOK
+                f"{NODES_FILE} is lost, and no other node can confirm that this one owns no slots", startup_gate.RUNBOOK
             )
         step = startup_gate.plan_startup_step(
-            self._directory.assess_data_files(), own, peers, where, overdue=waited > self._election_timeout
+            self._directory.classify_data_files(), own, peers, where, overdue=waited > self._election_timeout
         )
         if step.promote is None:
-            if not self._directory.has_file(NODES) and (text := startup_gate.recover_nodes_file(peers, where)):
+            if not self._directory.has_file(NODES_FILE) and (text := startup_gate.recover_nodes_file(peers, where)):
                 replace_file(self._directory.get_path(PROTECTED_NODES), text, mode=0o640)
             return step.message
-        if waited - self._requested >= FAILOVER_SECONDS:
-            self._requested = waited
+        if waited - self._failover_requested_at >= FAILOVER_SECONDS:
+            self._failover_requested_at = waited
             try:
-                self._fleet.get_client(step.promote).run_command("CLUSTER", "FAILOVER", step.option)
+                self._clients.get_client(step.promote).run_command("CLUSTER", "FAILOVER", step.option)
             except ValkeyError as error:
                 raise OperationError(f"{step.message}, which failed ({error})", startup_gate.RUNBOOK) from error
         raise OperationError(step.message, startup_gate.RUNBOOK)
 
     def _read_nodes_conf(self) -> ClusterView | None:
         try:
-            text = read_text(self._directory.get_path(NODES))
+            text = read_text(self._directory.get_path(NODES_FILE))
         except UnicodeDecodeError:
             return None
         return None if identity.diagnose_nodes_file(text) else identity.parse_nodes_file(text)
 
     def _query_peer(self, endpoint: Endpoint) -> startup_gate.PeerState | None:
         try:
-            client = self._fleet.get_client(endpoint)
+            client = self._clients.get_client(endpoint)
             server, view = (
                 parse_server_info(client.run_command("INFO")),
                 parse_cluster_nodes(client.run_command("CLUSTER", "NODES")),
             )
         except ValkeyError:
-            self._fleet.disconnect(endpoint)
+            self._clients.disconnect(endpoint)
             return None
         # While it loads, a replica reports neither its role nor its keys.
         return None if server.loading else startup_gate.PeerState(view, server)
@@ -299,7 +299,7 @@ def make_nodes_conf_durable(directory: str) -> None:
     Valkey 8.1.1 often replaces the file without fsync (clusterBeforeSleep), so a power failure can destroy it. New files inherit
     the attribute from their directory, which therefore must not hold the data.
     """
-    link, path = os.path.join(directory, NODES), os.path.join(directory, PROTECTED_NODES)
+    link, path = os.path.join(directory, NODES_FILE), os.path.join(directory, PROTECTED_NODES)
     os.makedirs(os.path.dirname(path), mode=0o750, exist_ok=True)
     if not os.path.islink(link):
         # A new instance has no file yet, and an interrupted start may have moved it already.
@@ -325,18 +325,18 @@ class SentinelGroupMember:
         declared = read_json(GROUP_CONFIG)
         self._settings, self._name, self._directory = settings, declared["name"], DataDirectory(settings)
         self._node, *self._nodes = parse_endpoints([declared["node"], *declared["nodes"]])
-        self._fleet = ClientPool(build_connection_options(settings, declared["sentinel_port"]))
+        self._clients = ClientPool(build_connection_options(settings, declared["sentinel_port"]))
 
     def prepare_server_start(self) -> None:
         """Wait until the server can start, and generate its configuration."""
-        primary = retry_and_log(self._choose_primary, ATTEMPT_SECONDS)
+        primary = retry_and_log_reasons(self._choose_primary, ATTEMPT_SECONDS)
         print("Starting as the primary." if primary == self._node else f"Starting as a replica of {primary}.")
         text = f"include /etc/valkey/valkey-{self._node.port}.conf\n"
         text += "" if primary == self._node else f"replicaof {primary.address} {primary.port}\n"
         replace_file(f"/run/valkey-{self._node.port}/valkey.conf", text, mode=0o600)
 
     def _choose_primary(self, waited: float) -> Endpoint:
-        group, disk = query_sentinel_group(self._fleet, self._nodes), self._directory.assess_data_files()
+        group, disk = query_sentinel_group(self._clients, self._nodes), self._directory.classify_data_files()
         return replication.choose_startup_primary(
             group,
             self._node,
@@ -345,7 +345,7 @@ class SentinelGroupMember:
             forced=self._directory.has_file(startup_files.FORCE_START_MARKER),
         )
 
-    def run_post_start_steps(self) -> None:
+    def record_start_and_supervise_sync(self) -> None:
         """Record that the server has run, and supervise its first synchronization in the background unless it was forced."""
         # The child stays in the unit's control group, so it neither delays the start nor outlives the server.
         if not self._directory.has_file(startup_files.FORCE_START_MARKER) and os.fork() == 0:
@@ -369,7 +369,7 @@ class SentinelGroupMember:
         """
         limit = re.search(r"down-after-milliseconds \S+ (\d+)", read_text(SENTINEL_SETTINGS))
         # Half of Sentinel's timeout leaves time to stop.
-        options = replace(self._fleet.options, timeout=int(limit[1]) / 2000 if limit else REPLY_SECONDS)
+        options = replace(self._clients.options, timeout=int(limit[1]) / 2000 if limit else REPLY_SECONDS)
         upstream = ""
         for _attempt in poll(math.inf, POLL_SECONDS):
             if not os.path.exists(f"/proc/{pid}"):
@@ -389,7 +389,7 @@ class SentinelGroupMember:
         """Generate the Sentinel configuration file."""
         path, myself = (
             self._directory.get_path(startup_files.SENTINEL_STATE),
-            Endpoint(self._node.address, self._fleet.options.sentinel_port),
+            Endpoint(self._node.address, self._clients.options.sentinel_port),
         )
         with open(SENTINEL_SETTINGS, encoding="utf-8") as stream:
             text = startup_files.render_sentinel_config(stream.read(), read_text(path), self._name, self._nodes, myself)
@@ -398,7 +398,7 @@ class SentinelGroupMember:
     def require_safe_sentinel_restart(self) -> None:
         """Fail unless this Sentinel can be restarted safely."""
         replication.check_sentinel_restart_safe(
-            query_sentinel_group(self._fleet, self._nodes), self._node, int(os.environ.get("HOSTS_DOWN", "0"))
+            query_sentinel_group(self._clients, self._nodes), self._node, int(os.environ.get("HOSTS_DOWN", "0"))
         )
 
 
@@ -410,7 +410,7 @@ def prepare_server_start(settings: Mapping[str, str]) -> None:
         if removed := trim_aof_trailing_zeros(path):
             print(f"Removed {removed} null bytes from the end of {path}.", flush=True)
     if clustered:
-        StartingClusterNode(settings).wait_until_safe_to_start()
+        ClusterNodeStartupGate(settings).wait_until_safe_to_start()
     else:
         SentinelGroupMember(settings).prepare_server_start()
     DataDirectory(settings).remove_files(SHUTDOWN_RECORD)
@@ -436,7 +436,7 @@ def main() -> int:
     """Run the script and return the exit status."""
     steps: dict[str, Callable[[Mapping[str, str]], None]] = {
         "starting": prepare_server_start,
-        "started": lambda settings: SentinelGroupMember(settings).run_post_start_steps(),
+        "started": lambda settings: SentinelGroupMember(settings).record_start_and_supervise_sync(),
         "stopping": record_replication_position,
         "stopped": record_clean_shutdown,
         "sentinel": lambda settings: SentinelGroupMember(settings).write_sentinel_config(),

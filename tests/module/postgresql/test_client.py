@@ -62,5 +62,5 @@ def test_copy_returns_the_row_count(cluster, tmp_path):
 def test_new_replica_identifies_the_primary_from_patronis_connection_string(cluster):
     primary = cluster.primary
     connstring = f"dbname=postgres user=postgres host={primary.directory} port={primary.port}"
-    identity = load_program("pgbackrest", "pgbackrest_replica").identify_primary(connstring)
+    identity = load_program("pgbackrest", "pgbackrest_replica").query_primary_identity(connstring)
     assert identity == (primary.query("SELECT system_identifier FROM pg_control_system()"), 1)

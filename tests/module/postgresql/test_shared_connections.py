@@ -58,9 +58,9 @@ def inspect(tier, bouncer, program, tmp_path):
     }  # fmt: skip
 
     def once() -> None:
-        renewer = program.PoolRenewer(settings, str(tmp_path / "seen.json"))
+        renewer = program.ServerConnectionRecycler(settings, str(tmp_path / "seen.json"))
         connection = program.connect_to_primary(settings)
-        renewer.renew_if_changed(program.read_db_role_settings(connection))
+        renewer.recycle_if_settings_changed(program.read_db_role_settings(connection))
         connection.close()
 
     return once

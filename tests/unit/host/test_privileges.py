@@ -46,7 +46,7 @@ SAFE_WRITERS = {
     "plugins/modules/_service_apply.py: write_build_files": "/etc and /usr/local are root's",
     "plugins/modules/_run_lock.py: acquire_lock": RUN,
     "roles/patroni/files/patroni_follow.py: replace_private_file": "the program runs as postgres",
-    "roles/patroni/files/patroni_guard.py: write_probe": "the process runs as postgres",
+    "roles/patroni/files/patroni_guard.py: probe_directory": "the process runs as postgres",
 }
 OWNERSHIP_CALLS = {"chown", "chmod", "truncate"}
 WRITE_FLAGS = {"O_CREAT", "O_TRUNC", "O_WRONLY", "O_RDWR", "O_APPEND"}

@@ -21,26 +21,26 @@ def _program(load: Callable[[str], ModuleType], monkeypatch: pytest.MonkeyPatch)
 
 def test_probe_writes_to_an_initialized_directory(program: ModuleType, tmp_path: Path) -> None:
     (tmp_path / "PG_VERSION").touch()
-    assert program.write_probe(str(tmp_path), 0) == ""
-    assert (tmp_path / program.PROBE).stat().st_size == 0
+    assert program.probe_directory(str(tmp_path), 0) == ""
+    assert (tmp_path / program.PROBE_FILE).stat().st_size == 0
 
 
 @pytest.mark.parametrize("left", [False, True], ids=["empty", "with a probe of before"])
 def test_uninitialized_directory_stays_empty(program: ModuleType, tmp_path: Path, left: bool) -> None:
     """pgBackRest and pg_basebackup require an empty directory."""
     if left:
-        (tmp_path / program.PROBE).touch()
-    assert program.write_probe(str(tmp_path), 1 << 62) == ""
+        (tmp_path / program.PROBE_FILE).touch()
+    assert program.probe_directory(str(tmp_path), 1 << 62) == ""
     assert list(tmp_path.iterdir()) == []
 
 
 def test_full_file_system_is_reported(program: ModuleType, tmp_path: Path) -> None:
     (tmp_path / "PG_VERSION").touch()
-    assert program.write_probe(str(tmp_path), 1 << 62).startswith("is full")
+    assert program.probe_directory(str(tmp_path), 1 << 62).startswith("is full")
 
 
 def test_missing_directory_is_not_reported(program: ModuleType, tmp_path: Path) -> None:
-    assert program.write_probe(str(tmp_path / "lab"), 0) == ""
+    assert program.probe_directory(str(tmp_path / "lab"), 0) == ""
 
 
 @pytest.mark.parametrize("step", [3600.0, -3600.0])
@@ -50,7 +50,7 @@ def test_patroni_is_woken_once_per_clock_jump(
     offset, answers, woken = 0.0, [False, True], []
     monkeypatch.setattr(program, "read_clock_offset", lambda: offset)
     settings = {"failures": 3, "rest": 30, "stop_timeout": 8, "minimum_free": 1, "data_dir": str(tmp_path)}
-    guard = program.Guard(settings, str(tmp_path))
+    guard = program.FailoverGuard(settings, str(tmp_path))
 
     def wake() -> bool:
         woken.append(offset)
@@ -59,11 +59,11 @@ def test_patroni_is_woken_once_per_clock_jump(
     monkeypatch.setattr(guard, "_trigger_patroni_ha_loop", wake)
     for _inspect in range(20):
         offset += 0.2
-        guard.handle_clock_jump()
+        guard.wake_patroni_after_clock_jump()
     assert woken == [], "a clock that is slewed"
     offset += step
     for _inspect in range(5):
-        guard.handle_clock_jump()
+        guard.wake_patroni_after_clock_jump()
     assert len(woken) == 2, "again where Patroni did not answer, then no more"
 
 
@@ -71,7 +71,7 @@ def test_rotated_password_is_reloaded(program: ModuleType, tmp_path: Path, monke
     config = tmp_path / "config.yml"
     monkeypatch.setattr(program.agent, "CONFIG_PATH", str(config))
     settings = {"failures": 3, "rest": 30, "stop_timeout": 8, "minimum_free": 1, "data_dir": str(tmp_path)}
-    guard = program.Guard(settings, str(tmp_path))
+    guard = program.FailoverGuard(settings, str(tmp_path))
     for number, password in enumerate(("old", "new")):
         config.write_text(f"etcd3: {{password: {password}}}")
         os.utime(config, (number, number + 1))

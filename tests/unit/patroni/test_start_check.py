@@ -30,7 +30,7 @@ def check(load, monkeypatch, tmp_path):
         program, "query_patroni_member", lambda _, url: {"role": "primary"} if url == LEADER_URL else {}
     )
     (tmp_path / "global").mkdir()
-    (tmp_path / "global/pg_control").write_bytes(program.CONTROL.pack(7, program.SHUT_DOWN))
+    (tmp_path / "global/pg_control").write_bytes(program.PG_CONTROL_LAYOUT.pack(7, program.SHUT_DOWN))
     return lambda peers: program.find_start_blocker({"name": "node1"}, peers, program.DataDirectory(str(tmp_path)))
 
 
