@@ -8,7 +8,8 @@
   become: true
   tags: [patroni]
   module_defaults:
-    holdfast.persistence._pgbackrest_restore: "{{ cluster_plan.patroni.restore_options | combine({'timeout': 10}) }}"
+    holdfast.persistence._pgbackrest_restore:
+      settings: "{{ cluster_plan.patroni.restore_options | combine({'timeout': 10}) }}"
   tasks:
     - name: Inspect the data directories
       holdfast.persistence._pgbackrest_restore:

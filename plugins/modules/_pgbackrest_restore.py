@@ -29,84 +29,31 @@ options:
       - V(preview) chooses the backup from O(sources). It also works on hosts that have not been deployed yet.
       - V(guard) fails if starting Patroni would put a restore, the archive or existing backups at risk.
       - V(validate) checks directories and disk space. V(begin) records the plan.
-      - V(stop_replica) and V(stop_primary) stop and disable Patroni.
+      - V(stop_patroni) stops and disables Patroni.
       - V(restore) moves the current data aside and restores the backup. V(set_aside) prepares a replica for reinitialization.
-      - V(verify) replays WAL up to the recovery target on an isolated server, runs O(probes) and sets the passwords of O(users).
+      - V(verify) replays WAL up to the recovery target on an isolated server, runs the probes and sets the passwords of O(users).
       - V(reset_dcs) removes the cluster from etcd. V(roll_back) moves the original data back into place.
       - V(serve) records that all members are running. V(finish) completes the restore.
       - V(cleanup) deletes the data preserved by earlier restores.
     type: list
     elements: str
-    choices: [inspect, preview, check_dcs, plan, guard, validate, begin, stop_replica, stop_primary,
+    choices: [inspect, preview, check_dcs, plan, guard, validate, begin, stop_patroni,
               restore, verify, reset_dcs, roll_back, set_aside, serve, finish, cleanup]
     required: true
-  name:
-    description: Name of this host in the inventory.
-    type: str
+  settings:
+    description: The fields of C(RestoreSettings), most of which are in C(cluster_plan.patroni.restore_options).
+    type: dict
     required: true
-  stanza:
-    description: Stanza name, which is also the Patroni cluster name.
-    type: str
-    required: true
-  data_dir:
-    description: The PostgreSQL data directory.
-    type: path
-    required: true
-  wal_dir:
-    description: Directory that C(pg_wal) links to. Empty if WAL is in O(data_dir).
-    type: path
-    default: ""
-  bin_dir:
-    description: Directory containing the PostgreSQL executables.
-    type: path
-    required: true
-  version:
-    description: Installed major version of PostgreSQL.
-    type: str
-    required: true
-  socket_dir:
-    description: PostgreSQL socket directory.
-    type: path
-    default: /var/run/postgresql
-  port:
-    description: PostgreSQL port.
-    type: int
-    default: 5432
-  state_dir:
-    description: Directory for the state file and the recovery log.
-    type: path
-    default: /var/lib/holdfast/restore
-  repositories:
-    description: Number of pgBackRest repositories.
-    type: int
-    default: 1
-  addresses:
-    description:
-      - Addresses of this cluster's hosts. The V(plan) and V(guard) steps fail if a primary at any other address is using a repository,
-        or, while no host has Patroni, if any primary is.
-      - If this option is set, the V(preview) step reports such a primary as a C(problem).
-    type: list
-    elements: str
+  restore:
+    description: The restore to work on, as the hosts record it. V(preview) reads only its C(request).
+    type: dict
+    default: {}
   sources:
-    description: Repositories to read instead of the configured ones, as a JSON list. Used by the V(preview) step and when O(clone) is set.
+    description: The repositories that V(preview) reads, as a JSON list.
     type: str
   clone:
-    description: >-
-      Settings for restoring a clone, as a JSON object with the keys C(source) (source stanza), C(sql) (SQL to run) and C(spool_dir)
-      (pgBackRest spool directory).
+    description: The fields of C(CloneOptions) as a JSON object, if another cluster's backup is restored.
     type: str
-  process_max:
-    description: Number of parallel processes used to read O(sources).
-    type: int
-    default: 2
-  shared_buffers:
-    description: Size of PostgreSQL's buffer cache during recovery.
-    type: str
-    default: 128MB
-  promotable:
-    description: Whether Patroni may promote this host.
-    type: bool
-    default: true
   hosts:
     description: The C(host) value returned by each reachable PostgreSQL host. Used by the V(plan) and V(guard) steps.
     type: list
@@ -117,57 +64,10 @@ options:
     type: list
     elements: str
     default: []
-  request:
-    description: The recovery target. Used by the V(plan) step.
-    type: dict
-    suboptions:
-      type:
-        description: Recovery target type.
-        type: str
-        choices: [latest, time, lsn, xid, name, backup]
-        default: latest
-      target:
-        description: Recovery target value. A timestamp must include a UTC offset.
-        type: str
-        default: ""
-      exclusive:
-        description: Whether recovery stops just before the target.
-        type: bool
-        default: false
-      label:
-        description: Label of the backup to restore. Defaults to the latest backup before the recovery target.
-        type: str
-        default: ""
-      timeline:
-        description: Recovery target timeline. V(0) selects the timeline automatically.
-        type: int
-        default: 0
-      system_identifier:
-        description: System identifier of the cluster to restore. V(0) selects the cluster automatically.
-        type: int
-        default: 0
   new_cluster:
     description: Whether the V(guard) step allows bootstrapping a new cluster even if backups exist.
     type: bool
     default: false
-  restore:
-    description: The restore to work on, as the hosts record it. Used by V(plan) and the steps that follow it.
-    type: dict
-    default: {}
-  probes:
-    description: Queries to run after recovery. Each must return true.
-    type: list
-    elements: dict
-    default: []
-    suboptions:
-      database:
-        description: Name of the database.
-        type: str
-        default: postgres
-      query:
-        description: SQL query that returns a single Boolean value.
-        type: str
-        required: true
   users:
     description: Current role passwords. Roles that do not exist in the restored data are ignored.
     type: list
@@ -182,15 +82,6 @@ options:
         description: Password or SCRAM verifier.
         type: str
         required: true
-  locked_users:
-    description: Roles that V(verify) sets to C(NOLOGIN). Roles that do not exist in the restored data are ignored.
-    type: list
-    elements: str
-    default: []
-  timeout:
-    description: Maximum number of seconds to wait for recovery or a previously started step to finish.
-    type: int
-    default: 3600
 """
 
 EXAMPLES = r"""
@@ -212,7 +103,6 @@ from ..module_utils.host.files.privileges import run_as_user
 from ..module_utils.pgbackrest import (
     archiver,
     catalog,
-    command_options,
     data_directories,
     heartbeat,
     recovery,
@@ -221,81 +111,58 @@ from ..module_utils.pgbackrest import (
 )
 from ..module_utils.pgbackrest.clone import CloneOptions
 from ..module_utils.pgbackrest.restore_host import (
-    RECOVERY_POINT,
     LocalRestoreHost,
     RestoreSettings,
     list_disabled_roles,
     require_writable_dcs,
+    run_recorded_step,
     stop_patroni,
     wait_for_patroni_exit,
 )
 from ..module_utils.pgbackrest.restore_state import RestoreState, parse_member_facts
 
-READING = ("inspect", "preview", "check_dcs", "plan", "guard", "validate")
-STOPPING = ("stop_replica", "stop_primary")
-CHANGING = (
-    "begin",
-    *STOPPING,
-    "restore",
-    "verify",
-    "reset_dcs",
-    "roll_back",
-    "set_aside",
-    "serve",
-    "finish",
-    "cleanup",
-)
+READ_ONLY_STEPS = ("inspect", "preview", "check_dcs", "plan", "guard", "validate")
+# These steps advance the restore's phase in the state file.
+RECORDED_STEPS = ("begin", "restore", "verify", "reset_dcs", "roll_back", "set_aside", "serve", "finish")
 
 
-def plan_restore(module: AnsibleModule, local: LocalRestoreHost) -> dict[str, Any]:
+def plan_restore(module: AnsibleModule, local: LocalRestoreHost, state: RestoreState) -> dict[str, Any]:
     """Return the plan that the restore already has, or else a new one, or the problem."""
-    chosen = module.params["restore"]["plan"]
     try:
-        if not chosen:
-            members = [] if local.settings.clone else list_member_wal_positions(module, local)
-            chosen = {**choose_backup(module, local, members), "retired_roles": list_disabled_roles(local)}
+        plan = state.plan or choose_backup(module, local, state)
     except OperationError as error:
         return {"problem": str(error)}
-    for warning in chosen["warnings"]:
+    for warning in plan["warnings"]:
         module.warn(warning)
-    return {"plan": chosen}
+    return {"plan": plan}
 
 
-def parse_restore_request(params: dict[str, Any]) -> recovery.RecoveryRequest:
-    """Return the operator's request. Raises OperationError."""
-    options = dict(params["request"])
-    return recovery.RecoveryRequest(
-        recovery.parse_recovery_target(options.pop("type"), options.pop("target")), **options
-    )
-
-
-def preview_restore(module: AnsibleModule, local: LocalRestoreHost) -> dict[str, Any]:
-    """Return a summary of the backup that would be restored, or the problem. Raises OSError."""
-    params, stanza, entries = module.params, local.settings.source_stanza, json.loads(module.params["sources"])
+def preview_restore(settings: RestoreSettings, entries: list[dict[str, Any]], state: RestoreState) -> dict[str, Any]:
+    """Return a summary of the backup that would be restored from these repositories, or the problem. Raises OSError."""
+    stanza = settings.stanza
     try:
-        request = parse_restore_request(params)
+        request = recovery.parse_recovery_request(state.request)
         with temporary_client.open_pgbackrest_runner(stanza, entries) as pgbackrest:
             found = catalog.read_catalog(pgbackrest, stanza, [entry["number"] for entry in entries])
             try:
-                if params["addresses"] is not None:
-                    heartbeat.require_no_other_primary(pgbackrest, stanza, found.current, params["addresses"], found)
+                if settings.addresses is not None:
+                    heartbeat.require_no_other_primary(pgbackrest, stanza, found.current, settings.addresses, found)
             except OperationError as error:
                 return {"problem": str(error), "in_use": True}
-        for number, text in found.errors.items():
-            if not text.startswith(catalog.NO_STANZA):
-                return {"problem": f"Cannot read repository {number}: {text}. {catalog.UNREADABLE}", "unreadable": True}
-        chosen = recovery.plan_recovery(found, request, version=params["version"], now=time.time())
+        if problem := found.describe_unreadable_repository():
+            return {"problem": f"{problem}. {catalog.UNREADABLE}", "unreadable": True}
+        chosen = recovery.plan_recovery(found, request, version=settings.version, now=time.time())
     except OperationError as error:
         return {"problem": str(error)}
     backup = f"backup {chosen.backup.label} of {stanza} ({chosen.backup.size >> 20} MiB)"
-    target = restore_state.describe_recovery_target(params["request"])
+    target = restore_state.describe_recovery_target(state.request)
     return {"summary": f"Found {backup}, which can be restored to {target} on timeline {chosen.timeline}."}
 
 
 def list_member_wal_positions(module: AnsibleModule, local: LocalRestoreHost) -> list[recovery.MemberWalPosition]:
     """Archive the primary's current WAL segment, and return the hosts that have data. Raises OperationError."""
     params, hosts = module.params, list(map(parse_member_facts, module.params["hosts"]))
-    own = next(host for host in hosts if host.name == params["name"])
+    own = next(host for host in hosts if host.name == local.settings.name)
     if params["absent"] and own.configured and (leader := local.read_leader()) in params["absent"]:
         raise OperationError(
             f"{leader} is listed in cluster_hosts_down but still holds the leader lock",
@@ -321,20 +188,21 @@ def list_member_wal_positions(module: AnsibleModule, local: LocalRestoreHost) ->
 def reject_shared_repository(params: dict[str, Any], local: LocalRestoreHost, found: catalog.BackupCatalog) -> None:
     """Raise OperationError if another cluster is archiving to a readable repository."""
     # Hosts on an isolated network can have the same addresses as the original cluster.
-    own = params["addresses"] or [] if any(host["configured"] for host in params["hosts"]) else []
-    heartbeat.require_no_other_primary(local.run_pgbackrest, params["stanza"], found.current, own, found)
+    own = local.settings.addresses if any(host["configured"] for host in params["hosts"]) else None
+    heartbeat.require_no_other_primary(local.run_pgbackrest, local.settings.stanza, found.current, own or [], found)
 
 
-def reject_archiving_conflict(params: dict[str, Any], local: LocalRestoreHost) -> None:
+def reject_archiving_conflict(local: LocalRestoreHost) -> None:
     """Raise OperationError if a running cluster, such as a promoted standby, would start archiving to another cluster's repository."""
-    if not (params["repositories"] and os.path.exists(f"{local.settings.data_dir}/postgresql.conf")):
+    settings, path = local.settings, f"{local.settings.data_dir}/postgresql.conf"
+    if not (settings.repositories and os.path.exists(path)):
         return
     with run_as_user("postgres"):
-        is_archiving = "archive-push" in read_text(f"{local.settings.data_dir}/postgresql.conf")
-    for number in () if is_archiving else range(1, params["repositories"] + 1):
+        is_archiving = "archive-push" in read_text(path)
+    for number in () if is_archiving else range(1, settings.repositories + 1):
         try:
             heartbeat.require_no_other_primary(
-                local.run_pgbackrest, params["stanza"], [number], params["addresses"] or []
+                local.run_pgbackrest, settings.stanza, [number], settings.addresses or []
             )
         except OperationError as error:
             # pgBackRest may not be configured yet. An unreadable repository fails when the stanza is created.
@@ -342,34 +210,31 @@ def reject_archiving_conflict(params: dict[str, Any], local: LocalRestoreHost) -
                 raise
 
 
-def choose_backup(
-    module: AnsibleModule, local: LocalRestoreHost, members: list[recovery.MemberWalPosition]
-) -> dict[str, Any]:
+def choose_backup(module: AnsibleModule, local: LocalRestoreHost, state: RestoreState) -> dict[str, Any]:
     """Return the plan for the request as plain data. Raises OperationError."""
-    params = module.params
-    found = catalog.read_catalog(
-        local.run_pgbackrest, local.settings.source_stanza, range(1, params["repositories"] + 1)
-    )
+    members = [] if local.settings.clone else list_member_wal_positions(module, local)
+    found = local.read_catalog()
     if not local.settings.clone:
-        reject_shared_repository(params, local, found)
-    chosen = recovery.plan_recovery(
-        found, parse_restore_request(params), version=params["version"], now=time.time(), members=members
-    )
+        reject_shared_repository(module.params, local, found)
+    request = recovery.parse_recovery_request(state.request)
+    chosen = recovery.plan_recovery(found, request, version=local.settings.version, now=time.time(), members=members)
     return {
         "backup": chosen.backup.label,
         "size": chosen.backup.size,
         "start": chosen.backup.start_lsn,
         "tablespaces": catalog.list_tablespaces(local.run_pgbackrest, chosen.backup),
         **{key: value for key, value in asdict(chosen).items() if key != "backup"},
+        "retired_roles": list_disabled_roles(local),
     }
 
 
 def require_safe_patroni_start(module: AnsibleModule, local: LocalRestoreHost) -> dict[str, Any]:
     """Raise OperationError if Patroni must not be started or left as it is."""
     params, hosts = module.params, list(map(parse_member_facts, module.params["hosts"]))
+    stanza = local.settings.stanza
     restore_state.require_no_pending_restore(hosts)
     for host in hosts:
-        if host.overrides and params["repositories"]:
+        if host.overrides and local.settings.repositories:
             resets = " ".join(f"ALTER SYSTEM RESET {name};" for name in host.overrides)
             raise OperationError(
                 f"postgresql.auto.conf on {host.name} overrides {', '.join(host.overrides)}, so its WAL may never reach the repository",
@@ -378,24 +243,25 @@ def require_safe_patroni_start(module: AnsibleModule, local: LocalRestoreHost) -
     # In check mode, a new host has neither pgBackRest nor its configuration yet.
     unprepared = module.check_mode and not os.path.exists("/etc/systemd/system/pgbackrest-server.service")
     if any(host.system_identifier for host in hosts):
-        reject_archiving_conflict(params, local)
+        reject_archiving_conflict(local)
         return {}
     if params["absent"] or unprepared:
         return {}
-    found = catalog.read_catalog(local.run_pgbackrest, params["stanza"], range(1, params["repositories"] + 1))
-    for number, error in found.errors.items():
-        if not error.startswith(catalog.NO_STANZA):
-            remedy = f"{catalog.UNREADABLE}. If the secrets directory was lost, run disaster_recovery.yml with the recovery kit"
-            raise OperationError(f"Cannot read repository {number}: {error}", remedy)
+    found = local.read_catalog()
+    if problem := found.describe_unreadable_repository():
+        remedy = (
+            f"{catalog.UNREADABLE}. If the secrets directory was lost, run disaster_recovery.yml with the recovery kit"
+        )
+        raise OperationError(problem, remedy)
     reject_shared_repository(params, local, found)
     if found.backups and not params["new_cluster"]:
         newest = max(found.backups, key=lambda backup: backup.stop)
         raise OperationError(
-            f"The PostgreSQL hosts have no data, but repository {newest.repository} contains backups of cluster {params['stanza']} "
+            f"The PostgreSQL hosts have no data, but repository {newest.repository} contains backups of cluster {stanza} "
             f"(the newest is {newest.label}). No new cluster was created",
-            f"To rebuild the whole cluster from these backups, run disaster_recovery.yml -e confirm_restore={params['stanza']}. "
+            f"To rebuild the whole cluster from these backups, run disaster_recovery.yml -e confirm_restore={stanza}. "
             "If Valkey still has its data, run restore_postgresql.yml, then rerun site.yml. "
-            f"To start with an empty cluster instead, run site.yml -e confirm_new_cluster={params['stanza']}",
+            f"To start with an empty cluster instead, run site.yml -e confirm_new_cluster={stanza}",
         )
     # Patroni does not initialize a cluster while etcd still contains the previous cluster's state.
     reset = params["new_cluster"] and all(host.configured for host in hosts)
@@ -404,7 +270,7 @@ def require_safe_patroni_start(module: AnsibleModule, local: LocalRestoreHost) -
     return {"changed": reset}
 
 
-def run(module: AnsibleModule, local: LocalRestoreHost) -> dict[str, Any]:
+def run_steps(module: AnsibleModule, local: LocalRestoreHost) -> dict[str, Any]:
     """Run the steps and return the module's result. Raises OperationError, OSError."""
     params, settings = module.params, local.settings
     # The kernel releases the lock when this process ends.
@@ -413,105 +279,80 @@ def run(module: AnsibleModule, local: LocalRestoreHost) -> dict[str, Any]:
             f"Another restore step is still running after {settings.timeout} s",
             f"Identify the process with `fuser -v {settings.state_dir}`",
         )
-    results = [run_restore_step(module, local, step) for step in params["step"]]
+    results = [run_step(module, local, step) for step in params["step"]]
     return {**results[-1], "changed": any(result.get("changed") for result in results)}
 
 
-def run_restore_step(module: AnsibleModule, local: LocalRestoreHost, step: str) -> dict[str, Any]:
+def run_step(module: AnsibleModule, local: LocalRestoreHost, step: str) -> dict[str, Any]:
     """Run one step and return its result. Raises OperationError, OSError."""
-    params, settings, state = module.params, local.settings, RestoreState(**module.params["restore"])
-    if step in STOPPING and not module.check_mode:
-        stop_patroni(settings, wait="verify" not in params["step"])
-        return {"changed": True}
-    if step == "verify" and "stop_primary" in params["step"] and not module.check_mode:
-        wait_for_patroni_exit()
+    params, state = module.params, RestoreState(**module.params["restore"])
+    result: dict[str, Any] = {}
     if step == "inspect":
-        return {"host": asdict(local.gather_facts(params["name"], params["promotable"]))}
-    if step in ("preview", "plan", "guard"):
-        return {"preview": preview_restore, "plan": plan_restore, "guard": require_safe_patroni_start}[step](
-            module, local
-        )
-    if step == "check_dcs":
+        result = {"host": asdict(local.gather_facts())}
+    elif step == "preview":
+        result = preview_restore(local.settings, json.loads(params["sources"]), state)
+    elif step == "plan":
+        result = plan_restore(module, local, state)
+    elif step == "guard":
+        result = require_safe_patroni_start(module, local)
+    elif step == "check_dcs":
         require_writable_dcs()
     elif step == "validate":
         local.require_paths_and_space(replace(state, locations={}))
-    if step in READING:
-        return {}
-    if step == "cleanup":
-        kept = data_directories.list_pre_restore_directories(settings.data_dir, local.load_state().locations)
-        for path in [] if module.check_mode else kept:
-            data_directories.DataDirectories(settings.data_dir, {}, "").delete_directory(path)
-        return {"changed": bool(kept), "removed": kept}
-    result: dict[str, Any] = {"changed": module.check_mode or restore_state.run_restore_step(step, local, state)}
-    if step == "serve" and state.host == params["name"]:
-        result["recovery_point"] = read_text(f"{settings.state_dir}/{RECOVERY_POINT}")
+    elif step == "cleanup":
+        result = delete_preserved_data(local, check_mode=module.check_mode)
+    elif module.check_mode:
+        result = {"changed": True}
+    elif step == "stop_patroni":
+        # If the backup is restored next, Patroni can finish exiting meanwhile.
+        stop_patroni(local.server, wait="verify" not in params["step"])
+        result = {"changed": True}
+    else:
+        if step == "verify" and "stop_patroni" in params["step"]:
+            wait_for_patroni_exit()
+        result = {"changed": run_recorded_step(step, local, state)}
+    if step == "serve" and state.host == local.settings.name:
+        result["recovery_point"] = read_text(local.settings.recovery_point_file)
     return result
+
+
+def delete_preserved_data(local: LocalRestoreHost, *, check_mode: bool) -> dict[str, Any]:
+    """Delete the directories that earlier restores have kept. Raises OperationError, OSError."""
+    kept = data_directories.list_pre_restore_directories(local.settings.data_dir, local.load_state().locations)
+    for path in [] if check_mode else kept:
+        data_directories.DataDirectories(local.settings.data_dir, {}, "").delete_directory(path)
+    return {"changed": bool(kept), "removed": kept}
 
 
 def main() -> None:
     """Run the module."""
-    request = {
-        "type": {"type": "str", "default": "latest", "choices": list(recovery.KINDS)},
-        "target": {"type": "str", "default": ""},
-        "exclusive": {"type": "bool", "default": False},
-        "label": {"type": "str", "default": ""},
-        "timeline": {"type": "int", "default": 0},
-        "system_identifier": {"type": "int", "default": 0},
-    }
-    probe = {"database": {"type": "str", "default": "postgres"}, "query": {"type": "str", "required": True}}
+    steps = [*READ_ONLY_STEPS, *RECORDED_STEPS, "stop_patroni", "cleanup"]
     user = {"name": {"type": "str", "required": True}, "password": {"type": "str", "required": True, "no_log": True}}
     module = AnsibleModule(
         argument_spec={
-            "step": {"type": "list", "elements": "str", "required": True, "choices": [*READING, *CHANGING]},
-            "name": {"type": "str", "required": True},
-            "stanza": {"type": "str", "required": True},
-            "data_dir": {"type": "path", "required": True},
-            "wal_dir": {"type": "path", "default": ""},
-            "bin_dir": {"type": "path", "required": True},
-            "version": {"type": "str", "required": True},
-            "socket_dir": {"type": "path", "default": "/var/run/postgresql"},
-            "port": {"type": "int", "default": 5432},
-            "state_dir": {"type": "path", "default": "/var/lib/holdfast/restore"},
-            "repositories": {"type": "int", "default": 1},
-            "addresses": {"type": "list", "elements": "str"},
+            "step": {"type": "list", "elements": "str", "required": True, "choices": steps},
+            "settings": {"type": "dict", "required": True},
+            "restore": {"type": "dict", "default": {}},
             "sources": {"type": "str", "no_log": True},
             "clone": {"type": "str", "no_log": True},
-            "process_max": {"type": "int", "default": 2},
-            "shared_buffers": {"type": "str", "default": "128MB"},
-            "promotable": {"type": "bool", "default": True},
             "hosts": {"type": "list", "elements": "dict", "default": []},
             "absent": {"type": "list", "elements": "str", "default": []},
-            "request": {"type": "dict", "options": request},
-            "locked_users": {"type": "list", "elements": "str", "default": []},
             "new_cluster": {"type": "bool", "default": False},
-            "restore": {"type": "dict", "default": {}},
-            "probes": {"type": "list", "elements": "dict", "default": [], "options": probe},
             "users": {"type": "list", "elements": "dict", "default": [], "options": user},
-            "timeout": {"type": "int", "default": 3600},
         },
-        required_by={"clone": "sources"},
         supports_check_mode=True,
     )
-    params = module.params
-    # Resolve symlinks so that the data is restored to its original location.
-    data_dir, environment = os.path.realpath(params["data_dir"]), {}
-    if params["clone"]:
-        paths = {"pg1_path": data_dir, "lock_path": f"{params['state_dir']}/trial"}
-        environment = command_options.build_repository_env_vars(
-            json.loads(params["sources"]), process_max=params["process_max"], **paths
-        )
-    settings = RestoreSettings(
-        data_dir=data_dir,
-        wal_dir=params["wal_dir"] and os.path.realpath(params["wal_dir"]),
-        **{key: params[key] for key in ("stanza", "bin_dir", "socket_dir", "port", "state_dir", "timeout", "probes")},
+    params, given = module.params, RestoreSettings(**module.params["settings"])
+    settings = replace(
+        given,
+        # Resolve symlinks so that the data is restored to its original location.
+        data_dir=os.path.realpath(given.data_dir),
+        wal_dir=given.wal_dir and os.path.realpath(given.wal_dir),
         passwords={user["name"]: user["password"] for user in params["users"]},
-        shared_buffers=params["shared_buffers"],
         clone=CloneOptions(**json.loads(params["clone"])) if params["clone"] else None,
-        locked_users=params["locked_users"],
-        repository_environment=environment,
     )
     try:
-        module.exit_json(**run(module, LocalRestoreHost(settings)))
+        module.exit_json(**run_steps(module, LocalRestoreHost(settings)))
     except OperationError as error:
         module.fail_json(
             msg=f"{error}. Nothing was changed."

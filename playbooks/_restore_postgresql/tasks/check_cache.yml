@@ -12,5 +12,6 @@
     group/holdfast.persistence.valkey: "{{ lookup('holdfast.persistence._secret_value', cluster_plan.valkey.connection) }}"
   delegate_to: "{{ __found_host }}"
   run_once: true
+  # In check mode, the module deletes nothing but reports the keys that it would delete as a change.
   check_mode: true
   changed_when: false

@@ -38,6 +38,11 @@ class BackupCatalog:
             found for key, found in self.archives.items() if key[1] == system_identifier
         )
 
+    def describe_unreadable_repository(self) -> str:
+        """Return the error of the first repository that cannot be read, or an empty string. A missing stanza is not such an error."""
+        unreadable = ((number, text) for number, text in self.errors.items() if not text.startswith(NO_STANZA))
+        return next((f"Cannot read repository {number}: {text}" for number, text in unreadable), "")
+
     def find_last_archive_time(self, number: int) -> float:
         """Return the Unix time at which a repository last received a WAL segment, or 0 if it has none."""
         found = (line for key, archive in self.archives.items() if key[0] == number for line in archive.values())

@@ -7,7 +7,8 @@ import hashlib
 import json
 import struct
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
+from typing import Any
 
 from ..errors import OperationError
 from ..postgresql import unprivileged
@@ -47,12 +48,14 @@ _CONTROL_BYTES, _CASTAGNOLI, _ONES = 512, 0x82F63B78, 0xFFFFFFFF
 class CloneOptions:
     """Clone options. source is the source stanza. Each sql entry has a database, a query and optionally a role.
 
-    spool_dir is pgBackRest's spool-path.
+    spool_dir and process_max are pgBackRest's options. repository is the source's, with its credentials.
     """
 
     source: str
     sql: Sequence[Mapping[str, str]]
     spool_dir: str
+    process_max: int = 2
+    repository: Mapping[str, Any] = field(default_factory=dict, repr=False)
 
     @property
     def restore_request_fields(self) -> dict[str, str]:

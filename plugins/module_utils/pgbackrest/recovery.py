@@ -9,8 +9,9 @@ from __future__ import annotations
 import datetime
 import math
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
+from typing import Any
 
 from ..errors import OperationError
 from . import timelines
@@ -94,6 +95,12 @@ class RecoveryWindow:
 
 class AmbiguousRecoveryError(OperationError):
     """More than one history fits the request."""
+
+
+def parse_recovery_request(options: Mapping[str, Any]) -> RecoveryRequest:
+    """Parse the operator's restore_* options, whose names are given without that prefix. Raises OperationError."""
+    given = {name: options[name] for name in ("exclusive", "label", "timeline", "system_identifier") if name in options}
+    return RecoveryRequest(parse_recovery_target(options["type"], options["target"]), **given)
 
 
 def parse_recovery_target(kind: str, value: str) -> RecoveryTarget:

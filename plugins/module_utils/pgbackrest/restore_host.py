@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The implementation of restore_state.RestoreHost for the local PostgreSQL host."""
+"""The steps of a restore on the local PostgreSQL host. Each can be interrupted and repeated."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ import subprocess
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, field, replace
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from ..errors import OperationError
 from ..host.files.content import create_directories, read_text, replace_file
@@ -27,13 +27,24 @@ from ..host.progress.estimate import BYTES, PGBACKREST_PROGRESS_OPTION
 from ..host.progress.output_tracker import run_with_progress
 from ..host.progress.progress_file import ProgressFile
 from ..postgresql import scram, unprivileged, wal_directory
-from ..postgresql.client import SqlClient
+from ..postgresql.client import SOCKET_DIR, SqlClient
 from ..postgresql.sql import quote_identifier, quote_literal
 from ..reserved_users import LIMITED
-from . import clone, recovery, repository, restore_state, timelines
+from . import catalog, clone, command_options, recovery, repository, restore_state, timelines
 from .clone import CloneOptions
 from .data_directories import DataDirectories, find_linked_directories
-from .restore_state import RestoreState
+from .restore_state import (
+    DONE,
+    PLANNED,
+    REBUILDING,
+    RESTORED,
+    RESTORING,
+    ROLLED_BACK,
+    ROLLING_BACK,
+    SERVING,
+    VERIFIED,
+    RestoreState,
+)
 
 if TYPE_CHECKING:
     from ..etcd.keys import Keyspace
@@ -46,7 +57,6 @@ QUICK_SHUTDOWN_SECONDS = 5
 POLL_SECONDS = 0.03
 SHORT_REPLAY_BYTES = 128 << 20
 UNKNOWN_POSITION = 2**63
-RECOVERY_POINT = "recovery-point"
 _REPLAYED = (
     "SELECT 'LSN ' || pg_last_wal_replay_lsn() || "
     "coalesce(', last commit at ' || pg_last_xact_replay_timestamp(), '; the replayed WAL contained no commits')"
@@ -83,28 +93,51 @@ _ISOLATED = {
 }
 
 
+class IncompleteRecoveryError(OperationError):
+    """Recovery ended before the end of the archive. The data has been promoted, so it must be restored again."""
+
+
 @dataclass(frozen=True)
 class RestoreSettings:
-    """Paths and options of a host. probes have a database and a query. passwords maps roles to their current passwords.
+    """Paths and options of the host with this inventory name.
 
-    locked_users must not be able to log in. repository_environment gives access to a clone's source. It is never written to a file,
-    and is passed only to pgBackRest and to the server that replays WAL.
+    repositories is their number. A primary that uses one and is not at one of `addresses` is an error; None allows it in a preview.
+    timeout limits recovery and the wait for an earlier step, in seconds. probes have a database and a query. passwords maps roles to
+    their current passwords, and locked_users must not be able to log in.
     """
 
+    name: str
     stanza: str
     data_dir: str
-    wal_dir: str
     bin_dir: str
-    socket_dir: str
-    port: int
-    state_dir: str
-    timeout: int
-    probes: Sequence[Mapping[str, str]]
-    passwords: Mapping[str, str]
+    version: str
+    wal_dir: str = ""
+    port: int = 5432
     shared_buffers: str = "128MB"
-    clone: CloneOptions | None = None
+    repositories: int = 1
+    addresses: Sequence[str] | None = None
+    state_dir: str = "/var/lib/holdfast/restore"
+    promotable: bool = True
+    timeout: int = 3600
+    probes: Sequence[Mapping[str, str]] = ()
+    passwords: Mapping[str, str] = field(default_factory=dict, repr=False)
     locked_users: Sequence[str] = ()
-    repository_environment: Mapping[str, str] = field(default_factory=dict, repr=False)
+    clone: CloneOptions | None = None
+
+    @property
+    def recovery_point_file(self) -> str:
+        """The file that describes where recovery ended."""
+        return f"{self.state_dir}/recovery-point"
+
+    @property
+    def repository_environment(self) -> dict[str, str]:
+        """Access to a clone's source. Never written to a file, and passed only to pgBackRest and to the server that replays WAL."""
+        if not self.clone:
+            return {}
+        paths = {"pg1_path": self.data_dir, "lock_path": f"{self.state_dir}/trial"}
+        return command_options.build_repository_env_vars(
+            [self.clone.repository], process_max=self.clone.process_max, **paths
+        )
 
     @property
     def source_stanza(self) -> str:
@@ -132,7 +165,7 @@ class LocalPostgresServer:
     """The local PostgreSQL server, accessed through the socket in socket_dir."""
 
     def __init__(self, settings: RestoreSettings, socket_dir: str) -> None:
-        self._settings = settings
+        self.settings = settings
         self.client = SqlClient(socket_dir, settings.port, system_user=USER, connect_timeout=10)
 
     def run_sql_as_app_role(self, sql: str, database: str, role: str) -> None:
@@ -140,15 +173,15 @@ class LocalPostgresServer:
         scope = unprivileged.TemporaryRoleScope(privileges=() if role else unprivileged.WRITE, role=role)
         with unprivileged.create_temporary_login(self.client, database, scope) as client:
             command = client.build_psql_command(
-                self._settings.bin_dir, database, search_path=None, lock_timeout=clone.LOCK_TIMEOUT
+                self.settings.bin_dir, database, search_path=None, lock_timeout=clone.LOCK_TIMEOUT
             )
             run_as_postgres(*command, given=sql, fatal=_SKIPPED)
 
     def run_pg_ctl(self, *arguments: str, environment: Mapping[str, str] | None = None) -> None:
         """Run pg_ctl with additional environment variables. Raises OperationError."""
         run_as_postgres(
-            f"{self._settings.bin_dir}/pg_ctl",
-            f"--pgdata={self._settings.data_dir}",
+            f"{self.settings.bin_dir}/pg_ctl",
+            f"--pgdata={self.settings.data_dir}",
             *arguments,
             environment=environment,
         )
@@ -156,11 +189,11 @@ class LocalPostgresServer:
     def read_postmaster_status(self) -> str:
         """Return the status in postmaster.pid (line 8; see PostgreSQL's pidfile.h), or an empty string if there is none."""
         with run_as_user(USER):
-            return "".join(read_text(f"{self._settings.data_dir}/postmaster.pid").splitlines()[7:8]).strip()
+            return "".join(read_text(f"{self.settings.data_dir}/postmaster.pid").splitlines()[7:8]).strip()
 
     def is_running(self) -> bool:
         """Return whether a postmaster is running in the data directory."""
-        if not os.path.exists(f"{self._settings.data_dir}/postmaster.pid"):
+        if not os.path.exists(f"{self.settings.data_dir}/postmaster.pid"):
             return False
         try:
             self.run_pg_ctl("status")
@@ -172,7 +205,7 @@ class LocalPostgresServer:
         """Stop the server if it is running. Raises OperationError."""
         try:
             if self.is_running():
-                self.run_pg_ctl("--mode=fast", f"--timeout={self._settings.timeout}", "stop")
+                self.run_pg_ctl("--mode=fast", f"--timeout={self.settings.timeout}", "stop")
         except OperationError:
             # A server that was already shutting down can exit between the two commands.
             if self.is_running():
@@ -207,16 +240,15 @@ def _run_systemctl(*arguments: str, check: bool = True) -> None:
         raise OperationError(f"systemctl {arguments[0]} patroni.service failed: {done.stderr.strip()}")
 
 
-def stop_patroni(settings: RestoreSettings, *, wait: bool) -> None:
+def stop_patroni(server: LocalPostgresServer, *, wait: bool) -> None:
     """Stop Patroni, and disable it so that a reboot does not start the old cluster. Raises OperationError.
 
     A replica's PostgreSQL may still be shutting down afterward. Without wait, this returns as soon as a primary's has shut down, and
     the caller must call wait_for_patroni_exit before it starts a server.
     """
-    server = LocalPostgresServer(settings, settings.socket_dir)
     running = server.is_running()
     _run_systemctl("stop", "--no-block")
-    if running and os.path.exists(f"{settings.data_dir}/standby.signal"):
+    if running and os.path.exists(f"{server.settings.data_dir}/standby.signal"):
         # Patroni 4.0.7 (while_not_sync_standby in ha.py) first waits up to two loop_wait periods for the primary to commit without
         # this replica. The primary stops next, so that is only lost time. Both commands fail if Patroni was faster.
         with contextlib.suppress(OperationError):
@@ -247,7 +279,7 @@ class IsolatedRecovery:
         self._settings, self._data = settings, settings.data_dir
         self._directory = f"{settings.state_dir}/trial"
         self._log = f"{self._directory}/postgresql.log"
-        self._point = f"{settings.state_dir}/{RECOVERY_POINT}"
+        self._point = settings.recovery_point_file
         self._server = LocalPostgresServer(settings, self._directory)
 
     def prepare_socket_and_log(self) -> None:
@@ -297,14 +329,14 @@ class IsolatedRecovery:
             replace_file(path, _RECOVERY.sub("", _ARCHIVING.sub("", read_text(path))), mode=0o600)
 
     def _start_recovery(self, placeholders: Sequence[str], replay_bytes: int) -> None:
-        environment = dict(self._settings.repository_environment)
+        environment = self._settings.repository_environment
         if replay_bytes <= SHORT_REPLAY_BYTES:
             # restore_command inherits this. For a few segments, starting pgBackRest's prefetch workers takes longer than it saves.
             environment["PGBACKREST_ARCHIVE_ASYNC"] = "n"
         with run_as_user(USER):
             for path in placeholders:
                 replace_file(path, "", mode=0o600)
-        # pg_ctl returns once recovery has begun. If the server exits first, _wait reports its log.
+        # pg_ctl returns once recovery has begun. If the server exits first, _wait_for_promotion reports its log.
         with contextlib.suppress(OperationError):
             self._start_server(5, environment)
 
@@ -340,7 +372,7 @@ class IsolatedRecovery:
                 deadline.wait_to_retry(2 * POLL_SECONDS)
         # PostgreSQL treats a failed restore_command as the end of the archive.
         if state.request["type"] == "latest" and (reached := recovery.parse_replay_position(self._read_log())) < end:
-            raise restore_state.IncompleteRecoveryError(
+            raise IncompleteRecoveryError(
                 f"Recovery ended at LSN {repository.format_lsn(reached)}, but the archive contains WAL up to {repository.format_lsn(end)}",
                 f"See {self._log}. Repair the repository and rerun the playbook, or revert with restore_action=rollback",
             )
@@ -463,10 +495,10 @@ def _run_pgbackrest_restore(settings: RestoreSettings, state: RestoreState) -> N
 
 
 class LocalRestoreHost:
-    """The host that this process runs on, as root. restore_state.RestoreHost describes the methods."""
+    """The host that this process runs on, as root. Every method can be interrupted and called again, and raises OperationError."""
 
     def __init__(self, settings: RestoreSettings) -> None:
-        self.settings, self.server = settings, LocalPostgresServer(settings, settings.socket_dir)
+        self.settings, self.server = settings, LocalPostgresServer(settings, SOCKET_DIR)
         self._data, self._state_file = settings.data_dir, f"{settings.state_dir}/state.json"
         self._declared = tuple(filter(None, (settings.data_dir, settings.wal_dir)))
 
@@ -479,27 +511,29 @@ class LocalRestoreHost:
             environment=self.settings.repository_environment,
         )
 
+    def read_catalog(self) -> catalog.BackupCatalog:
+        """Return the contents of the cluster's repositories, or of a clone's source."""
+        count = 1 if self.settings.clone else self.settings.repositories
+        return catalog.read_catalog(self.run_pgbackrest, self.settings.source_stanza, range(1, count + 1))
+
     def read_leader(self) -> str:
         """Return the member that holds the leader lock, if any. Raises OperationError."""
         with _connect_dcs() as keys:
             lock = keys.get("leader")
         return lock.value if lock else ""
 
-    def gather_facts(self, name: str, promotable: bool) -> restore_state.MemberFacts:
+    def gather_facts(self) -> restore_state.MemberFacts:
         """Return the facts that the restore is planned from. Raises OperationError."""
-        state = self.load_state()
-        replaced = state.phase in restore_state.REPLACED and not self.is_open_to_clients()
+        state, opened = self.load_state(), self.is_open_to_clients()
+        replaced = state.phase in restore_state.REPLACED and not opened
         kept = self._data + _format_pre_restore_suffix(state)
         original = kept if replaced and os.path.exists(kept) else self._data
-        facts = {} if replaced and state.delta else _inspect_data_directory(self, original)
-        if not (replaced and state.delta) and os.path.exists(f"{original}/global/pg_control"):
-            facts["protected"] = not os.path.exists(f"{original}/{clone.MARKER}")
-        configured = os.path.exists(PATRONI_CONFIG)
-        return restore_state.MemberFacts(
-            name, state, opened=self.is_open_to_clients(), configured=configured, promotable=promotable, **facts
-        )
+        facts = {} if replaced and state.delta else _inspect_data_directory(self.server, original)
+        facts |= {"opened": opened, "configured": os.path.exists(PATRONI_CONFIG)}
+        return restore_state.MemberFacts(self.settings.name, state, promotable=self.settings.promotable, **facts)
 
     def load_state(self) -> RestoreState:
+        """Return the recorded state."""
         text = read_text(self._state_file)
         try:
             return RestoreState(**json.loads(text)) if text else RestoreState()
@@ -510,45 +544,48 @@ class LocalRestoreHost:
             ) from error
 
     def save_state(self, state: RestoreState) -> None:
+        """Record a state atomically."""
         create_directories(self.settings.state_dir)
         replace_file(self._state_file, json.dumps(asdict(state), indent=2), mode=0o600)
 
     def is_open_to_clients(self) -> bool:
-        return self.load_state().phase == restore_state.VERIFIED and os.path.exists(f"{self._data}/postmaster.opts")
+        """Return whether Patroni has started PostgreSQL on the verified data."""
+        return self.load_state().phase == VERIFIED and os.path.exists(f"{self._data}/postmaster.opts")
 
     def find_data_directories(self, state: RestoreState) -> dict[str, str]:
+        """Return the directories that the restore replaces, and their links in the data directory."""
         wanted = dict.fromkeys([*self._declared, *map(os.path.realpath, state.plan["tablespaces"])], "")
         # After the first plan, the links in the data directory may be those of the restored data.
         found = {**wanted, **(state.locations or find_linked_directories(self._data))}
         return {path: link for path, link in found.items() if not path.startswith(f"{self._data}/")}
 
-    def build_data_directories(self, state: RestoreState) -> DataDirectories:
-        """Return the directories that a restore replaces on this host."""
+    def _build_data_directories(self, state: RestoreState) -> DataDirectories:
         return DataDirectories(
             self._data, state.locations or self.find_data_directories(state), _format_pre_restore_suffix(state)
         )
 
     def require_paths_and_space(self, state: RestoreState) -> None:
         """Raise OperationError if a required directory is missing or there is not enough disk space."""
-        self.build_data_directories(state).require_space_and_ownership(
+        self._build_data_directories(state).require_space_and_ownership(
             state.plan["size"], keep=not state.delta, declared=self._declared
         )
 
     def move_data_aside(self, state: RestoreState) -> None:
+        """Stop PostgreSQL, keep the original data unless this is a delta restore, and prepare the directories for new data."""
         # PostgreSQL can still be running if Patroni was paused or a trial recovery was interrupted.
         self.server.stop()
+        directories = self._build_data_directories(state)
         # create-replica would mistake the restored WAL and tablespaces for those of its interrupted copy.
-        self.build_data_directories(state).delete_directory(f"{self._data}.incomplete")
+        directories.delete_directory(f"{self._data}.incomplete")
         if self.settings.clone:
             # The previous clone's WAL segments can have the same names as those of the next.
             with run_as_user(USER), contextlib.suppress(FileNotFoundError):
                 shutil.rmtree(f"{self.settings.clone.spool_dir}/archive/{self.settings.stanza}")
-        directories = self.build_data_directories(state)
         if not state.delta:
             with ProgressFile("Moving the current data aside"):
                 directories.move_originals_aside(self._declared)
             return
-        reusable = self.load_state().phase == restore_state.RESTORING and os.path.exists(f"{self._data}/PG_VERSION")
+        reusable = self.load_state().phase == RESTORING and os.path.exists(f"{self._data}/PG_VERSION")
         for path, link in state.locations.items():
             directories.create_directory(path, declared=path in self._declared)
             if not reusable or link == "pg_wal" or path == self.settings.wal_dir:
@@ -557,6 +594,7 @@ class LocalRestoreHost:
             os.unlink(f"{self._data}/postmaster.pid")
 
     def restore_backup(self, state: RestoreState) -> None:
+        """Copy the backup into the directories."""
         IsolatedRecovery(self.settings).prepare_socket_and_log()
         _run_pgbackrest_restore(self.settings, state)
         if self.settings.wal_dir:
@@ -564,9 +602,11 @@ class LocalRestoreHost:
             wal_directory.create_wal_directory(self._data, self.settings.wal_dir, account.pw_uid, account.pw_gid)
 
     def recover_and_verify(self, state: RestoreState) -> None:
+        """Recover to the target in isolation, and run the probes."""
         IsolatedRecovery(self.settings).recover_and_verify(state)
 
     def reset_dcs(self) -> None:
+        """Remove the cluster's state from the DCS."""
         deadline = Deadline(LEADER_SECONDS)
         with _connect_dcs() as keys:
             while lock := keys.get("leader"):
@@ -579,27 +619,86 @@ class LocalRestoreHost:
             keys.put("status", '{"optime":0}')
 
     def move_data_back(self, state: RestoreState) -> None:
+        """Replace the restored data with the original data."""
         self.server.stop()
         if state.locations:
             with ProgressFile("Rolling back to the original data"):
-                self.build_data_directories(state).move_originals_back()
+                self._build_data_directories(state).move_originals_back()
 
 
-def _inspect_data_directory(local: LocalRestoreHost, data: str) -> dict:
+def run_recorded_step(step: str, host: LocalRestoreHost, decided: RestoreState) -> bool:
+    """Carry out a step of the decided restore on one host, and return whether anything changed. Raises OperationError."""
+    state = host.load_state()
+    known = state.id == decided.id
+    if step in ("begin", "roll_back") and known and host.is_open_to_clients():
+        raise restore_state.build_rollback_too_late_error(state)
+    if step == "begin":
+        kept = state if known else replace(decided, phase=PLANNED, dcs_reset=False, locations={})
+        phase = PLANNED if kept.phase == PLANNED else RESTORING
+        state = replace(kept, phase=phase, request=decided.request, plan=decided.plan)
+        host.save_state(replace(state, locations=host.find_data_directories(state)))
+    elif step == "roll_back":
+        state = replace(
+            state if known else replace(decided, locations={}), phase=ROLLING_BACK, dcs_reset=decided.dcs_reset
+        )
+        host.save_state(state)
+        host.move_data_back(state)
+        if state.dcs_reset:
+            host.reset_dcs()
+        host.save_state(replace(state, phase=ROLLED_BACK))
+    elif step in ("serve", "finish"):
+        phase = SERVING if step == "serve" else DONE
+        host.save_state(replace(state if known else replace(decided, locations={}), phase=phase))
+    elif not known:
+        raise OperationError(f"This host has no record of restore {decided.id}", "Rerun the playbook")
+    else:
+        return _advance_phase(step, host, state)
+    return True
+
+
+def _advance_phase(step: str, host: LocalRestoreHost, state: RestoreState) -> bool:
+    if step == "restore" and state.phase in (PLANNED, RESTORING):
+        host.save_state(replace(state, phase=RESTORING))
+        host.move_data_aside(state)
+        host.restore_backup(state)
+        host.save_state(replace(state, phase=RESTORED))
+    elif step == "verify" and state.phase == RESTORED:
+        if "source" in state.request:
+            # A clone's SQL cannot be assumed to be repeatable, so an attempt that does not succeed starts from the backup again.
+            host.save_state(replace(state, phase=RESTORING))
+        try:
+            host.recover_and_verify(state)
+        except IncompleteRecoveryError:
+            host.save_state(replace(state, phase=RESTORING))
+            raise
+        host.save_state(replace(state, phase=VERIFIED))
+    elif step == "reset_dcs" and state.phase == VERIFIED:
+        host.save_state(replace(state, dcs_reset=True))
+        host.reset_dcs()
+    elif step == "set_aside" and state.phase == PLANNED:
+        host.move_data_aside(state)
+        host.save_state(replace(state, phase=REBUILDING))
+    else:
+        return False
+    return True
+
+
+def _inspect_data_directory(server: LocalPostgresServer, data: str) -> dict[str, Any]:
     """Return the facts of the current or a preserved data directory."""
     if not os.path.exists(f"{data}/global/pg_control"):
         return {}
+    facts: dict[str, Any] = {"protected": not os.path.exists(f"{data}/{clone.MARKER}")}
     with run_as_user(USER):
         overrides = sorted({name.lower() for name in _ARCHIVING.findall(read_text(f"{data}/postgresql.auto.conf"))})
     try:
-        lines = run_as_postgres(f"{local.settings.bin_dir}/pg_controldata", data).splitlines()
+        lines = run_as_postgres(f"{server.settings.bin_dir}/pg_controldata", data).splitlines()
     except OperationError:
         # A damaged control file must not block the restore. The planner can work without these facts.
-        return {}
+        return facts
     control = {key: value.strip() for key, _colon, value in (line.partition(":") for line in lines)}
     positions = (control["Latest checkpoint location"], control["Minimum recovery ending location"])
     numbers = (control["Latest checkpoint's TimeLineID"], control["Min recovery ending loc's timeline"])
-    facts = {
+    facts |= {
         "system_identifier": int(control["Database system identifier"]),
         "timeline": max(map(int, numbers)),
         "position": max(map(repository.parse_lsn, positions)),
@@ -610,14 +709,14 @@ def _inspect_data_directory(local: LocalRestoreHost, data: str) -> dict:
         # A primary that has crashed has never archived its last segment.
         facts["position"] = UNKNOWN_POSITION
     # The control file lags behind a running server. An unresponsive server is treated as stopped.
-    if data == local.settings.data_dir and local.server.is_running():
+    if data == server.settings.data_dir and server.is_running():
         with contextlib.suppress(OperationError):
             if facts["primary"]:
-                with local.server.client.connect() as connection:
+                with server.client.connect() as connection:
                     ((segment, position),) = connection.fetch_rows(_POSITION)
                 facts["timeline"] = repository.parse_timeline(segment)
             else:
-                position = local.server.client.fetch_value("SELECT pg_last_wal_replay_lsn() - '0/0'")
+                position = server.client.fetch_value("SELECT pg_last_wal_replay_lsn() - '0/0'")
             facts |= {"position": int(position), "running": True}
     return facts
 
@@ -632,7 +731,7 @@ def list_disabled_roles(local: LocalRestoreHost) -> list[str]:
     with contextlib.suppress(OperationError):
         return local.server.client.fetch_column(_RETIRED_ROLES)
     state = local.load_state()
-    return [] if state.phase in (restore_state.SERVING, restore_state.DONE) else state.plan.get("retired_roles", [])
+    return [] if state.phase in (SERVING, DONE) else state.plan.get("retired_roles", [])
 
 
 def _format_pre_restore_suffix(state: RestoreState) -> str:

@@ -1,14 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The progress that a member records during an in-place restore, and the steps that change its data. No I/O.
+"""The progress that a member records during an in-place restore, and what it means for the cluster. No I/O.
 
-Any step can be interrupted and repeated. plugin_utils/operations/restore_postgresql decides which member runs which step.
+restore_host.py runs the steps, and plugin_utils/operations/restore_postgresql decides which member runs which.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field, replace
-from typing import Any, Protocol
+from dataclasses import dataclass, field
+from typing import Any
 
 from ..errors import OperationError
 
@@ -143,95 +143,3 @@ def build_rollback_too_late_error(state: RestoreState) -> OperationError:
         f"Restore {state.id} cannot be rolled back because the restored cluster is already accepting connections",
         f"Rerun {describe_resume_command(state)}. {UNDO_REMEDY}",
     )
-
-
-class IncompleteRecoveryError(OperationError):
-    """Recovery ended before the end of the archive. The data has been promoted, so it must be restored again."""
-
-
-class RestoreHost(Protocol):
-    """One host. Every method can be interrupted and called again, and raises OperationError if it fails."""
-
-    def load_state(self) -> RestoreState:
-        """Return the recorded state."""
-
-    def save_state(self, state: RestoreState) -> None:
-        """Record a state atomically."""
-
-    def is_open_to_clients(self) -> bool:
-        """Return whether Patroni has started PostgreSQL on the verified data."""
-
-    def find_data_directories(self, state: RestoreState) -> Mapping[str, str]:
-        """Return the directories that the restore replaces."""
-
-    def move_data_aside(self, state: RestoreState) -> None:
-        """Stop PostgreSQL, keep the original data unless this is a delta restore, and prepare the directories for new data."""
-
-    def restore_backup(self, state: RestoreState) -> None:
-        """Copy the backup into the directories."""
-
-    def recover_and_verify(self, state: RestoreState) -> None:
-        """Recover to the target in isolation, and run the probes."""
-
-    def reset_dcs(self) -> None:
-        """Remove the cluster's state from the DCS."""
-
-    def move_data_back(self, state: RestoreState) -> None:
-        """Replace the restored data with the original data."""
-
-
-def run_restore_step(step: str, host: RestoreHost, decided: RestoreState) -> bool:
-    """Carry out a step of the decided restore on one host, and return whether anything changed. Raises OperationError."""
-    state = host.load_state()
-    known = state.id == decided.id
-    if step in ("begin", "roll_back") and known and host.is_open_to_clients():
-        raise build_rollback_too_late_error(state)
-    if step == "begin":
-        kept = state if known else replace(decided, phase=PLANNED, dcs_reset=False, locations={})
-        phase = PLANNED if kept.phase == PLANNED else RESTORING
-        state = replace(kept, phase=phase, request=decided.request, plan=decided.plan)
-        host.save_state(replace(state, locations=host.find_data_directories(state)))
-    elif step == "roll_back":
-        state = replace(
-            state if known else replace(decided, locations={}), phase=ROLLING_BACK, dcs_reset=decided.dcs_reset
-        )
-        host.save_state(state)
-        host.move_data_back(state)
-        if state.dcs_reset:
-            host.reset_dcs()
-        host.save_state(replace(state, phase=ROLLED_BACK))
-    elif step in ("serve", "finish"):
-        phase = SERVING if step == "serve" else DONE
-        host.save_state(replace(state if known else replace(decided, locations={}), phase=phase))
-    elif not known:
-        raise OperationError(f"This host has no record of restore {decided.id}", "Rerun the playbook")
-    else:
-        return _advance_phase(step, host, state)
-    return True
-
-
-def _advance_phase(step: str, host: RestoreHost, state: RestoreState) -> bool:
-    if step == "restore" and state.phase in (PLANNED, RESTORING):
-        host.save_state(replace(state, phase=RESTORING))
-        host.move_data_aside(state)
-        host.restore_backup(state)
-        host.save_state(replace(state, phase=RESTORED))
-    elif step == "verify" and state.phase == RESTORED:
-        if "source" in state.request:
-            # A clone's SQL cannot be assumed to be repeatable, so an attempt that does not succeed starts from the backup again.
-            host.save_state(replace(state, phase=RESTORING))
-        try:
-            host.recover_and_verify(state)
-        except IncompleteRecoveryError:
-            host.save_state(replace(state, phase=RESTORING))
-            raise
-        host.save_state(replace(state, phase=VERIFIED))
-    elif step == "reset_dcs" and state.phase == VERIFIED:
-        host.save_state(replace(state, dcs_reset=True))
-        host.reset_dcs()
-    elif step == "set_aside" and state.phase == PLANNED:
-        host.move_data_aside(state)
-        host.save_state(replace(state, phase=REBUILDING))
-    else:
-        return False
-    return True

@@ -119,7 +119,7 @@ def test_step_waits_for_one_that_a_killed_run_left_behind(tmp_path: Path) -> Non
     fcntl.flock(descriptor, fcntl.LOCK_EX)
     options = {"name": "a", "stanza": "lab", "data_dir": "/nowhere", "bin_dir": "/nowhere", "version": "17"}
     message = fail_module(
-        "_pgbackrest_restore", {**options, "step": "inspect", "state_dir": str(tmp_path), "timeout": 1}
+        "_pgbackrest_restore", {"step": "inspect", "settings": {**options, "state_dir": str(tmp_path), "timeout": 1}}
     )
     os.close(descriptor)
     assert "still running after 1 s" in message

@@ -85,19 +85,21 @@ class Site:
         finally:
             self.run("pg_ctl", "stop", "-D", self.root / data)
 
-    def restore(self, data: str, plan: dict[str, Any] | None = None, **options: Any) -> None:
+    def restore(
+        self, data: str, plan: dict[str, Any] | None = None, clone: CloneOptions | None = None, **settings: Any
+    ) -> None:
         """Run the steps that precede the start of Patroni. plan overrides a part of the plan."""
-        options |= {"name": "a", "version": "17", "bin_dir": str(self.bin_dir), "shared_buffers": "16MB"}
-        options |= {"data_dir": str(self.root / data), "state_dir": str(self.root / f"{data}-state")}
+        settings |= {"name": "a", "version": "17", "bin_dir": str(self.bin_dir), "shared_buffers": "16MB"}
+        settings |= {"data_dir": str(self.root / data), "state_dir": str(self.root / f"{data}-state")}
+        options = {"settings": settings, **({"clone": json.dumps(asdict(clone))} if clone else {})}
         with pytest.MonkeyPatch.context() as patch:
             patch.setenv("PATH", f"{self.bin_dir}:{os.environ['PATH']}")
-            for name, value in ({} if "clone" in options else self.environment(data)).items():
+            for name, value in ({} if clone else self.environment(data)).items():
                 patch.setenv(name, value)
             host = run_module("_pgbackrest_restore", {**options, "step": "inspect"})["host"]
-            request = {"type": "latest", "target": ""}
-            clone = CloneOptions(**json.loads(options["clone"])).restore_request_fields if "clone" in options else {}
-            state = asdict(plan_restore([parse_member_facts(host)], request | clone, new_id="first").state)
-            arguments = {"step": "plan", "hosts": [host], "request": request, "restore": state}
+            request = {"type": "latest", "target": "", **(clone.restore_request_fields if clone else {})}
+            state = asdict(plan_restore([parse_member_facts(host)], request, new_id="first").state)
+            arguments = {"step": "plan", "hosts": [host], "restore": state}
             state["plan"] = run_module("_pgbackrest_restore", options | arguments)["plan"] | (plan or {})
             run_module("_pgbackrest_restore", {**options, "step": ["begin", "restore", "verify"], "restore": state})
 
@@ -142,8 +144,8 @@ def clone(site: Site) -> Path:
 
 
 def create_clone(site: Site, data: str, sql: list[dict[str, str]]) -> Path:
-    options = json.dumps({"source": "source", "sql": sql, "spool_dir": str(site.root / "spool")})
-    site.restore(data, stanza="staging", clone=options, sources=json.dumps([site.repository]))
+    options = CloneOptions("source", sql, str(site.root / "spool"), repository=site.repository)
+    site.restore(data, clone=options, stanza="staging")
     return site.root / data
 
 

@@ -163,7 +163,7 @@ def test_promoted_standby_does_not_start_archiving_to_the_repository_of_a_runnin
         for name, value in command_options.build_repository_env_vars([repository.entry]).items():
             monkeypatch.setenv(name, value)
         with pytest.raises(ModuleFailedError, match="is still running"):
-            finish(start("_pgbackrest_restore", {**options, "step": "guard", "hosts": hosts}))
+            finish(start("_pgbackrest_restore", {"settings": options, "step": "guard", "hosts": hosts}))
 
 
 @pytest.mark.e2e_full

@@ -196,7 +196,7 @@ def test_drill_probes_find_unqualified_tables_without_privileges(shop: Shop) -> 
 
 
 def clone(shop: Shop, query: str, **more: str) -> None:
-    settings = restore_host.RestoreSettings("", "", "", shop.bin_dir, "", shop.server.port, "", 60, (), {})
+    settings = restore_host.RestoreSettings("", "", "", shop.bin_dir, "", port=shop.server.port)
     options = CloneOptions("source", [{"database": "shop", "query": query, **more}], "")
     restore_host._detach_clone_from_source(
         restore_host.LocalPostgresServer(settings, str(shop.server.directory)), options

@@ -11,11 +11,16 @@ import json
 from collections.abc import Sequence
 from dataclasses import asdict, dataclass, replace
 from random import Random
-from typing import Any
+from typing import Any, cast
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.physical import expiry
 from ansible_collections.holdfast.persistence.plugins.module_utils.errors import OperationError
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import recovery, restore_state, timelines
+from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import (
+    recovery,
+    restore_host,
+    restore_state,
+    timelines,
+)
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.catalog import BackupCatalog
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.repository import Backup
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.timelines import (
@@ -50,7 +55,7 @@ class DataDirectory:
 
 
 class Member:
-    """One host (restore_state.RestoreHost)."""
+    """One host, in place of restore_host.LocalRestoreHost."""
 
     def __init__(self, name: str, cluster: Hosts) -> None:
         self.name, self.cluster, self.state = name, cluster, restore_state.RestoreState()
@@ -173,21 +178,23 @@ class Hosts(Simulation):
         return member.inspect()
 
     def pgbackrest_restore(self, host: str, arguments: Values) -> Values:
-        if arguments["step"] == "preview":
+        names = arguments["step"]
+        # This fails if the module would not accept the settings.
+        restore_host.RestoreSettings(**arguments["settings"])
+        if names == ["preview"]:
             return {"summary": "Found a backup."}
         member, state = self._find_member(host), restore_state.RestoreState(**arguments.get("restore", {}))
-        if arguments["step"] == "inspect":
+        if names == ["inspect"]:
             return {"host": asdict(self.inspect(member))}
-        if arguments["step"] == "plan":
+        if names == ["plan"]:
             hosts = list(map(restore_state.parse_member_facts, arguments["hosts"]))
             return {"plan": state.plan or self.choose_backup(state, hosts)}
-        names = arguments["step"] if isinstance(arguments["step"], list) else [arguments["step"]]
         for name in () if self.check_mode else names:
-            if name.startswith("stop_"):
+            if name == "stop_patroni":
                 self.allow_interruption()
                 member.running = False
             elif name not in ("check_dcs", "validate", "cleanup"):
-                restore_state.run_restore_step(name, member, state)
+                restore_host.run_recorded_step(name, cast(restore_host.LocalRestoreHost, member), state)
         return {"recovery_point": "LSN 0/1"} if names == ["serve"] else {}
 
     def raw(self, host: str, arguments: Values) -> None:

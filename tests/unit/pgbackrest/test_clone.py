@@ -7,7 +7,7 @@ from unittest import mock
 
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.errors import OperationError
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import clone, restore_state
+from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import clone, restore_host, restore_state
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations.restore_postgresql.planner import (
     plan_restore,
 )
@@ -66,7 +66,7 @@ def test_interrupted_masking_starts_from_the_backup():
     )
     machine = mock.Mock(**{"load_state.return_value": state, "recover_and_verify.side_effect": SystemExit})
     with pytest.raises(SystemExit):
-        restore_state.run_restore_step("verify", machine, state)
+        restore_host.run_recorded_step("verify", machine, state)
     assert machine.save_state.call_args.args[0].phase == restore_state.RESTORING
     assert not plan_restore(
         [restore_state.MemberFacts("a", machine.save_state.call_args.args[0])], state.request

@@ -40,10 +40,11 @@ def run(context: Context) -> Procedure:
     context = yield Stage("restore", {"is_new": not (is_cloning or any(one.system_identifier for one in members))})
     if context.check_mode:
         return
-    clone = CloneOptions(source["cluster_name"], context.options["clone_sql"], context.plan["pgbackrest"]["spool_dir"])
-    work, recovery_point = yield from restore_cluster(context, context.options["restore_unfinished"], clone, source)
+    pgbackrest, sql = context.plan["pgbackrest"], context.options["clone_sql"]
+    clone = CloneOptions(source["cluster_name"], sql, pgbackrest["spool_dir"], pgbackrest["process_max"], source)
+    work, recovery_point = yield from restore_cluster(context, context.options["restore_unfinished"], clone)
 
     context = yield Stage("finish")
-    yield steps.finish_clone(work.to_finish, asdict(work.state))
+    yield steps.finish_clone(work.to_finish, {"restore": asdict(work.state)})
     applications = f"Passwords and the CA are in {context.plan['secrets_dir']}."
     yield OperatorMessage({"postgresql": f"{clone.source} as of {recovery_point}", "applications": applications})

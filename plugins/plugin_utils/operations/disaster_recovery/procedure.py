@@ -77,7 +77,7 @@ def run(context: Context) -> Procedure:
     if failed := ", ".join(name for name in context.managed_hosts if name not in context.hosts):
         raise OperationError(f"The recovery failed on {failed}", "Fix the error above, then rerun the playbook")
     if not is_preview:
-        yield restore_steps.mark_restore_finished(members, record["postgresql"]["restore"])
+        yield restore_steps.mark_restore_finished(members, {"restore": record["postgresql"]["restore"]})
         yield OperatorMessage(_summarize_recovery(record, has_restored, context.plan["secrets_dir"]))
     yield steps.delete_recovery_record(context.hosts)
 

@@ -20,15 +20,11 @@ def restore_passphrases(host: StepHost) -> Tasks:
 
 def build_restore_preview_args(member_plan: Values, options: Values, probes: list[Values]) -> dict[str, Any]:
     """Return the arguments for previewing the restore on any host. probes are those of the PostgreSQL hosts."""
-    arguments = {
-        **member_plan["patroni"]["restore_options"],
-        "step": "preview",
-        "request": build_recovery_target(options),
-    }
-    # Hosts on an isolated network can have the same addresses as the original cluster.
-    return (
-        arguments if any(probe.get("patroni", {}).get("scope") for probe in probes) else {**arguments, "addresses": []}
-    )
+    settings = member_plan["patroni"]["restore_options"]
+    if not any(probe.get("patroni", {}).get("scope") for probe in probes):
+        # Hosts on an isolated network can have the same addresses as the original cluster.
+        settings = {**settings, "addresses": []}
+    return {"step": ["preview"], "settings": settings, "restore": {"request": build_recovery_target(options)}}
 
 
 @step("Inspect the backup repositories")

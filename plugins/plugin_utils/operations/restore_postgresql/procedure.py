@@ -32,9 +32,9 @@ def run(context: Context) -> Procedure:
     options, action = context.options, context.options["restore_action"]
     work, recovery_point = yield from restore_cluster(context, options["restore_unfinished"])
     context = yield Stage("finish")
-    yield steps.mark_restore_finished(work.to_finish, asdict(work.state))
+    yield steps.mark_restore_finished(work.to_finish, {"restore": asdict(work.state)})
     if action == "cleanup":
-        yield steps.delete_preserved_data(context.hosts)
+        yield steps.delete_preserved_data(context.hosts, {})
     for name in context.plan["down"]["postgresql"] if action == "restore" else ():
         yield OperatorMessage(
             f"{name} still has the old data. Run site.yml to reclone the member as soon as the host is back online."
@@ -56,11 +56,11 @@ def run(context: Context) -> Procedure:
 
 
 def restore_cluster(
-    context: Context, choice: str, clone: CloneOptions | None = None, source: Values | None = None
+    context: Context, choice: str, clone: CloneOptions | None = None
 ) -> Generator[Request, Any, tuple[RestoreWork, str]]:
     """Replace the data and start all members. Return the work and, if the restore host is running, the recovery point.
 
-    choice is the value of restore_unfinished. A clone is restored from the repository `source`.
+    choice is the value of restore_unfinished.
     """
     options, members = context.options, context.list_play_hosts("postgresql")
     absent = [name for name in context.groups["postgresql"] if name not in members]
@@ -72,10 +72,7 @@ def restore_cluster(
     if flushes_cache:
         yield Step("Check that the cache can be flushed", members, task_file=f"{TASKS}/check_cache.yml")
 
-    restore: dict[str, Any] = {}
-    if clone:
-        restore = {"clone": JsonArgument(asdict(clone)), "sources": JsonArgument([source]), "repositories": 1}
-        restore["process_max"] = context.plan["pgbackrest"]["process_max"]
+    restore: dict[str, Any] = {"clone": JsonArgument(asdict(clone))} if clone else {}
     facts = [result["host"] for result in (yield steps.inspect_members(members, restore)).values()]
     hosts = [restore_state.parse_member_facts(one) for one in facts]
     work = _plan_restore_work(
@@ -96,6 +93,7 @@ def restore_cluster(
 
     yield steps.check_disk_space(work.to_record, restore)
     yield steps.stop_replicas(work.disrupted_hosts, restore, work)
+    # The replicas have stopped, so this causes no failover.
     yield steps.stop_primary([name for name in work.primaries_to_stop if name not in work.to_restore], restore)
     if context.check_mode:
         return work, ""
@@ -112,7 +110,7 @@ def restore_cluster(
     yield steps.move_data_dir_aside(work.to_set_aside, restore)
     yield steps.start_replicas(work.replicas_to_start)
     yield steps.wait_for_replicas(work.replicas_to_start)
-    results = yield steps.mark_primary_serving(members if is_restore else [], restore)
+    results = yield steps.record_members_running(members if is_restore else [], restore)
     return work, results.get(restore_host, {}).get("recovery_point", "")
 
 
