@@ -224,15 +224,15 @@ def parse_backup_request(params: dict[str, Any]) -> BackupRequest:
     )
 
 
-def describe_backup_sources(givers: tuple[BackupSource, ...]) -> list[dict[str, str]]:
+def describe_backup_sources(sources: tuple[BackupSource, ...]) -> list[dict[str, str]]:
     """Return the backup source for each shard."""
     return [
         {
-            "slots": slot_ranges.format_ranges(giver.slots),
-            "primary": giver.primary.endpoint,
-            "source": giver.node.endpoint,
+            "slots": slot_ranges.format_ranges(source.slots),
+            "primary": source.primary.endpoint,
+            "source": source.node.endpoint,
         }
-        for giver in givers
+        for source in sources
     ]
 
 
@@ -241,10 +241,11 @@ def run(module: AnsibleModule) -> dict[str, Any]:
     begin = time.monotonic()
     desired, options = parse_backup_request(module.params), connection.parse_connection_options(module.params)
     if module.check_mode:
-        with contextlib.closing(BackupSession(desired, options)) as taking:
-            _view, givers = taking.await_source_nodes()
+        with contextlib.closing(BackupSession(desired, options)) as session:
+            session.await_source_nodes()
         numbers = {"bytes": 0, "key_count": 0, "pause_ms": 0.0, "skew_ms": 0.0, "attempts": 0, "seconds": 0.0}
-        return {"changed": True, "label": "", "directory": "", "shards": describe_backup_sources(givers), **numbers}
+        shards = describe_backup_sources(session.sources)
+        return {"changed": True, "label": "", "directory": "", "shards": shards, **numbers}
     with contexts.hold_host_lock(backup_planning.ENGINE, LOCK_SECONDS, "valkey_backup"):
         taken = take_backup(desired, options)
     position = taken.manifest.position

@@ -210,7 +210,7 @@ ARGUMENTS: dict[str, Any] = {
 }
 
 
-def parse_restore_request(params: dict[str, Any], label: str) -> RestoreRequest:
+def parse_restore_request(params: dict[str, Any]) -> RestoreRequest:
     """Build the desired state from the module parameters. Raises OperationError if an address or limit is invalid."""
     if params["compare"] < 0 or params["parallel"] < 1:
         raise OperationError(
@@ -221,7 +221,7 @@ def parse_restore_request(params: dict[str, Any], label: str) -> RestoreRequest:
         nodes=parse_endpoints(params["nodes"]),
         cluster=params["cluster"],
         backup_dir=params["backup_dir"],
-        label=label,
+        label=params["label"],
         existing=params["existing"],
         compare=params["compare"],
         parallel=params["parallel"],
@@ -236,6 +236,7 @@ def build_result(state: RestoreState, total: int) -> dict[str, Any]:
     done = state.reached == restore_planning.DONE
     expired = sum(part.expired for part in state.parts.values())
     return {
+        "changed": True,
         "label": state.label,
         "key_count": state.keys,
         "keys_total": total,
@@ -250,29 +251,20 @@ def build_result(state: RestoreState, total: int) -> dict[str, Any]:
 
 def run(module: AnsibleModule) -> dict[str, Any]:
     """Restore or roll back, and return the module result."""
-    options, label = connection.parse_connection_options(module.params), module.params["label"]
-    with contextlib.closing(RestoreSession(parse_restore_request(module.params, label), options)) as restore:
+    options, is_rollback = connection.parse_connection_options(module.params), module.params["action"] == "rollback"
+    with contextlib.closing(RestoreSession(parse_restore_request(module.params), options)) as restore:
+        if module.check_mode and is_rollback:
+            return build_result(restore_planning.plan_rollback(restore.require_saved_state()), 0)
         if module.check_mode:
-            if module.params["action"] == "rollback":
-                return {
-                    "changed": True,
-                    **build_result(restore_planning.plan_rollback(restore.require_saved_state()), 0),
-                }
             state, manifest, _view = restore.plan()
-            return {
-                "changed": True,
-                **build_result(state, sum(shard.keys for shard in restore_planning.parse_shards(manifest))),
-            }
+            return build_result(state, sum(shard.keys for shard in restore_planning.parse_shards(manifest)))
         with (
             contexts.hold_host_lock(backup_planning.ENGINE, LOCK_SECONDS, "valkey_restore"),
             contexts.hold_host_lock(STORE_LOCK, LOCK_SECONDS, "valkey_restore", shared=True),
         ):
-            if module.params["action"] == "rollback":
-                state = restore.start_rollback()
-                if state.reached == restore_planning.DONE:
-                    return {"changed": True, **build_result(state, 0)}
-            progress = restore.run()
-            return {"changed": True, **build_result(progress.state, progress.total)}
+            if is_rollback and (state := restore.start_rollback()).reached == restore_planning.DONE:
+                return build_result(state, 0)
+            return build_result(*restore.run())
 
 
 def run_as_backup_user(module: AnsibleModule) -> dict[str, Any]:

@@ -87,9 +87,7 @@ def _verify_shard(source: TemporaryServer, client: Any, shard: BackupShard, kind
     """Compare a shard's key count and sampled keys with the manifest."""
     keys, expired, keyspace = source.count_loaded_keys(client)
     total = keys + expired
-    has_expiring = any(number for _keys, number in keyspace.values())
-    exact = kind == backup_planning.RDB or not has_expiring
-    ok = total == shard.keys if exact else total <= shard.keys
+    ok = shard.has_expected_key_count(kind, total, keyspace)
     checks = [DrillCheck(f"{shard.name} keys", ok, f"{total} of {shard.keys}")]
     now = clock.get_utc_time().timestamp() * 1000
     unexpired = {

@@ -9,9 +9,8 @@ import itertools
 import json
 import os
 import random
-import shutil
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict, dataclass
 from typing import Any, NamedTuple
 
 from ...errors import OperationError
@@ -51,6 +50,8 @@ CHILD_PROCESS_FIELDS = (
     "aof_rewrite_scheduled",
     "module_fork_in_progress",
 )
+# The files of each shard, by its name.
+ShardFiles = Mapping[str, Sequence[ReceivedFile]]
 
 
 @dataclass(frozen=True)
@@ -125,20 +126,8 @@ def query_topology(fleet: ClientPool, nodes: Sequence[Endpoint]) -> tuple[Cluste
     )
 
 
-@dataclass
-class ShardReplicationStreams:
-    """One replication stream per shard, in the same order as the sources."""
-
-    all: list[ReplicaStream] = field(default_factory=list)
-
-    def close(self) -> None:
-        """Close all streams."""
-        for stream in self.all:
-            stream.close()
-
-    def index_by_file_name(self, sources: Sequence[BackupSource]) -> dict[str, ReplicaStream]:
-        """Return the streams keyed by file name."""
-        return {source.name: stream for source, stream in zip(sources, self.all, strict=True)}
+class InconsistentBackupError(OperationError):
+    """The shards' files do not show the same point in time, so the backup must start over."""
 
 
 class _KeySampler:
@@ -269,13 +258,14 @@ def _resume_writes(fleet: ClientPool, primaries: Sequence[Endpoint]) -> None:
 
 
 class BackupSession:
-    """A backup in progress."""
+    """A backup in progress. await_source_nodes sets `servers` and `sources` for each attempt."""
 
     def __init__(self, request: BackupRequest, options: ConnectionOptions) -> None:
         self.request = request
         self.options = options
         self.fleet = ClientPool(options)
         self.servers: dict[str, ServerInfo] = {}
+        self.sources: tuple[BackupSource, ...] = ()
         self.start_time = datetime.datetime.now(datetime.UTC)
         self._seed = request.nodes[0]
         self._sampler = _KeySampler(self.fleet, request.samples, self.get_endpoint)
@@ -288,17 +278,17 @@ class BackupSession:
         """Return the address for connecting to a node."""
         return self._seed if node.is_myself else Endpoint(node.address, node.port)
 
-    def find_topology_change(self, view: ClusterView) -> str:
-        """Describe any topology change since the sources were chosen, or return an empty string. Raises ValkeyError."""
+    def require_same_topology(self, view: ClusterView) -> None:
+        """Raise InconsistentBackupError if the topology has changed since the sources were chosen. Raises ValkeyError."""
         views = _query_topology_views(self, view)
-        moved = any(other.topology_digest != view.topology_digest for other in views)
-        return backup_planning.find_backup_blocker(views) or (
-            "roles or slots changed during the backup" if moved else ""
-        )
+        if problem := backup_planning.find_backup_blocker(views):
+            raise InconsistentBackupError(problem)
+        if any(other.topology_digest != view.topology_digest for other in views):
+            raise InconsistentBackupError("roles or slots changed during the backup")
 
-    def query_configuration(self, sources: Sequence[BackupSource]) -> dict[str, Any]:
+    def query_configuration(self) -> dict[str, Any]:
         """Return the server configuration: ACL users with hashed passwords, and settings with secrets redacted."""
-        primaries = {self.get_endpoint(source.primary): source for source in sources}
+        primaries = {self.get_endpoint(source.primary): source for source in self.sources}
         replies = self.fleet.run_pipelines({where: [("ACL", "LIST"), ("CONFIG", "GET", "*")] for where in primaries})
         servers = []
         for where, (_users, settings) in replies.items():
@@ -307,89 +297,80 @@ class BackupSession:
             servers.append({"node": primaries[where].primary.id, "endpoint": str(where), "settings": kept})
         return {"users": raise_on_error(next(iter(replies.values()))[0]), "servers": servers}
 
-    def await_source_nodes(self) -> tuple[ClusterView, tuple[BackupSource, ...]]:
-        """Wait until the cluster can be backed up, and return its topology and the backup sources. Raises OperationError, ValkeyError."""
+    def await_source_nodes(self) -> ClusterView:
+        """Wait until the cluster can be backed up, choose the sources, and return the topology. Raises OperationError, ValkeyError."""
         deadline = Deadline(self.request.wait)
         while True:
             try:
-                view, sources, problem = self._select_source_nodes()
+                view, problem = self._select_source_nodes()
             except (OperationError, UnreachableError) as error:
                 if deadline.is_expired:
                     raise
-                problem, sources = str(error), ()
+                problem = str(error)
             if not problem:
-                return view, sources
+                return view
             if not deadline.wait_to_retry(POLL_SECONDS):
                 raise OperationError(
                     f"The cluster was not ready within {self.request.wait:.0f} s: {problem}",
                     "Nothing was written. Run holdfast.persistence.check, repair the cluster and retry",
                 )
 
-    def _select_source_nodes(self) -> tuple[ClusterView, tuple[BackupSource, ...], str]:
+    def _select_source_nodes(self) -> tuple[ClusterView, str]:
         view, self._seed = query_topology(self.fleet, self.request.nodes)
         problem = backup_planning.find_backup_blocker([view])
+        problem = problem or backup_planning.find_backup_blocker([view, *_query_topology_views(self, view)])
         if problem:
-            return view, (), problem
-        problem = backup_planning.find_backup_blocker([view, *_query_topology_views(self, view)])
-        if problem:
-            return view, (), problem
+            return view, problem
         members = {node.id: self.get_endpoint(node) for node in view.members if not node.is_failed}
         unreachable = self.fleet.connect(members.values())
         infos = self.fleet.broadcast([where for where in members.values() if where not in unreachable], "INFO")
         self.servers = {name: parse_server_info(infos[where]) for name, where in members.items() if where in infos}
-        sources = backup_planning.select_source_nodes(view, self.servers, self.request.source)
-        busy = [g.node.endpoint for g in sources if _has_child_process(parse_info(infos[members[g.node.id]]))]
-        return (
-            view,
-            sources,
-            f"a background save or AOF rewrite is already running on {', '.join(busy)}" if busy else "",
-        )
+        self.sources = backup_planning.select_source_nodes(view, self.servers, self.request.source)
+        nodes = [source.node for source in self.sources]
+        busy = ", ".join(node.endpoint for node in nodes if _has_child_process(parse_info(infos[members[node.id]])))
+        return view, f"a background save or AOF rewrite is already running on {busy}" if busy else ""
 
-    def open_streams(self, sources: Sequence[BackupSource]) -> ShardReplicationStreams:
-        """Open a replication stream for each shard. Raises ValkeyError."""
-        streams = ShardReplicationStreams()
-        try:
-            for source in sources:
+    @contextlib.contextmanager
+    def open_streams(self) -> Iterator[dict[str, ReplicaStream]]:
+        """Yield a replication stream for each shard, by file name. Raises ValkeyError."""
+        streams, follow = {}, self.request.kind == backup_planning.AOF
+        with contextlib.ExitStack() as cleanup:
+            for source in self.sources:
                 version = self.servers[source.node.id].version_text
-                follow = self.request.kind == backup_planning.AOF
-                streams.all.append(ReplicaStream(self.get_endpoint(source.node), self.options, version, follow=follow))
-        except BaseException:
-            streams.close()
-            raise
-        return streams
+                stream = ReplicaStream(self.get_endpoint(source.node), self.options, version, follow=follow)
+                streams[source.name] = cleanup.enter_context(contextlib.closing(stream))
+            yield streams
 
-    def start_snapshots(
-        self, sources: Sequence[BackupSource], streams: Sequence[ReplicaStream]
-    ) -> tuple[ConsistencyPoint, str]:
-        """Start all snapshots during one write pause. Returns the consistency point and any inconsistency. Raises ValkeyError."""
-        chosen = self._sampler.select_keys(sources, self.servers)
+    def start_snapshots(self, streams: Mapping[str, ReplicaStream]) -> ConsistencyPoint:
+        """Start all snapshots during one write pause. Raises InconsistentBackupError, ValkeyError."""
+        chosen = self._sampler.select_keys(self.sources, self.servers)
         forks: list[SnapshotStartPoint] = []
-        with self._pause_writes(sources) as elapsed:
-            point = self._sampler.read_shard_states(sources, chosen)
-            for source, stream in zip(sources, streams, strict=True):
+        with self._pause_writes() as elapsed:
+            point = self._sampler.read_shard_states(self.sources, chosen)
+            for source in self.sources:
                 if source.is_replica:
                     self._await_replica_offset(source, point.shards[source.name].offset, elapsed)
-                stream.request_sync()
-            for source, stream in zip(sources, streams, strict=True):
+                streams[source.name].request_sync()
+            for name, stream in streams.items():
                 begun = stream.await_snapshot_start(self.request.max_pause - elapsed())
-                shard = point.shards[source.name]
+                shard = point.shards[name]
                 at = elapsed() if begun else self.request.max_pause
                 forks.append(SnapshotStartPoint(shard.offset, stream.offset, shard.tracks_offset, at))
         times = [fork.elapsed for fork in forks]
         point.skew, point.pause = max(times) - min(times), elapsed()
-        return point, backup_planning.find_snapshot_mismatch(forks, self.request.max_pause)
+        if problem := backup_planning.find_snapshot_mismatch(forks, self.request.max_pause):
+            raise InconsistentBackupError(problem)
+        return point
 
-    def read_end_offsets(
-        self, sources: Sequence[BackupSource], publish: Callable[[Mapping[str, int]], None]
-    ) -> tuple[ConsistencyPoint, str]:
-        """Read all shard offsets during one write pause. Returns the consistency point and any inconsistency. Raises ValkeyError.
+    def read_end_offsets(self, publish: Callable[[Mapping[str, int]], None]) -> ConsistencyPoint:
+        """Read all shard offsets during one write pause. Raises InconsistentBackupError, ValkeyError.
 
         publish is called with the offsets before writes resume, so that the downloads stop at the right position.
         """
-        chosen = self._sampler.select_keys(sources, self.servers)
-        with self._pause_writes(sources) as elapsed:
+        chosen = self._sampler.select_keys(self.sources, self.servers)
+        with self._pause_writes() as elapsed:
             begin = elapsed()
-            point = self._sampler.read_shard_states(sources, chosen)
+            point = self._sampler.read_shard_states(self.sources, chosen)
             point.skew = elapsed() - begin
             publish({name: shard.offset for name, shard in point.shards.items()})
             known = elapsed()
@@ -398,12 +379,13 @@ class BackupSession:
             SnapshotStartPoint(shard.offset, shard.offset, shard.tracks_offset, known)
             for shard in point.shards.values()
         ]
-        return point, backup_planning.find_snapshot_mismatch(forks, self.request.max_pause)
+        if problem := backup_planning.find_snapshot_mismatch(forks, self.request.max_pause):
+            raise InconsistentBackupError(problem)
+        return point
 
-    def _pause_writes(self, sources: Sequence[BackupSource]) -> contextlib.AbstractContextManager[Callable[[], float]]:
-        return pause_writes(
-            self.fleet, [self.get_endpoint(source.primary) for source in sources], self.request.max_pause
-        )
+    def _pause_writes(self) -> contextlib.AbstractContextManager[Callable[[], float]]:
+        primaries = [self.get_endpoint(source.primary) for source in self.sources]
+        return pause_writes(self.fleet, primaries, self.request.max_pause)
 
     def _await_replica_offset(self, source: BackupSource, offset: int, elapsed: Callable[[], float]) -> None:
         """Wait for a replica to reach the primary's offset. Any remaining lag is detected later from the snapshot offset."""
@@ -483,98 +465,79 @@ def take_backup(request: BackupRequest, options: ConnectionOptions) -> Completed
         store.remove_partial_backups(request.backup_dir, backup_planning.ENGINE)
         problem = ""
         for attempt in range(1, ATTEMPTS + 1):
-            view, sources = session.await_source_nodes()
-            backup, problem = _try_backup(session, view, sources, attempt)
-            if backup is not None:
-                return backup
+            try:
+                return _try_backup(session, attempt)
+            except InconsistentBackupError as error:
+                problem = str(error)
         raise OperationError(
             f"Failed to take a consistent snapshot of all shards after {ATTEMPTS} attempts. In the last attempt, {problem}",
             "No backup was created. Increase max_pause, or check whether another process is pausing clients or migrating slots",
         )
 
 
-@dataclass(frozen=True)
-class _BackupAttempt:
-    """The topology, sources and directory of one backup attempt."""
-
-    session: BackupSession
-    view: ClusterView
-    sources: tuple[BackupSource, ...]
-    label: str
-    directory: str
-
-
-def _try_backup(
-    session: BackupSession, view: ClusterView, sources: tuple[BackupSource, ...], attempt: int
-) -> tuple[CompletedBackup | None, str]:
-    """Attempt a backup. Returns the backup, or None and the reason if it was inconsistent."""
-    request = session.request
+def _try_backup(session: BackupSession, attempt: int) -> CompletedBackup:
+    """Attempt a backup. Raises InconsistentBackupError if another attempt may succeed."""
+    request, view = session.request, session.await_source_nodes()
     label = manifests.generate_backup_label(
         datetime.datetime.now(datetime.UTC),
         taken=store.list_backup_directories(request.backup_dir, backup_planning.ENGINE),
     )
+    download = _download_rdb if request.kind == backup_planning.RDB else _download_aof
     with (
-        contextlib.closing(session.open_streams(sources)) as streams,
+        session.open_streams() as streams,
         store.stage_backup(request.backup_dir, backup_planning.ENGINE, label) as directory,
     ):
-        work = _BackupAttempt(session, view, sources, label, directory)
-        point, problem, files = (
-            _download_rdb(work, streams) if request.kind == backup_planning.RDB else _download_aof(work, streams)
-        )
-        if problem:
-            shutil.rmtree(directory)
-            return None, problem
+        point, files = download(session, view, streams, directory)
         point.attempts = attempt
-        manifest = _build_manifest(work, point, files)
-        return CompletedBackup(store.finish_backup(directory, manifest), manifest), ""
+        manifest = _build_manifest(session, view, point, files, label=label, directory=directory)
+        return CompletedBackup(store.finish_backup(directory, manifest), manifest)
 
 
-DownloadResult = tuple[ConsistencyPoint, str, dict[str, list[ReceivedFile]]]
+def _download_rdb(
+    session: BackupSession, view: ClusterView, streams: Mapping[str, ReplicaStream], directory: str
+) -> tuple[ConsistencyPoint, ShardFiles]:
+    """Download snapshots taken at the same point in time."""
+    point = session.start_snapshots(streams)
+    session.require_same_topology(view)
+    with ShardDownloader(streams, directory, session.request.rate, follow=False) as downloader:
+        return point, downloader.await_files()
 
 
-def _download_rdb(work: _BackupAttempt, streams: ShardReplicationStreams) -> DownloadResult:
-    """Download snapshots taken at the same point in time. Returns that point, any inconsistency and the files."""
-    point, problem = work.session.start_snapshots(work.sources, streams.all)
-    problem = problem or work.session.find_topology_change(work.view)
-    if problem:
-        return point, problem, {}
-    with ShardDownloader(
-        streams.index_by_file_name(work.sources), work.directory, work.session.request.rate, follow=False
-    ) as downloader:
-        return point, "", downloader.await_files()
-
-
-def _download_aof(work: _BackupAttempt, streams: ShardReplicationStreams) -> DownloadResult:
+def _download_aof(
+    session: BackupSession, view: ClusterView, streams: Mapping[str, ReplicaStream], directory: str
+) -> tuple[ConsistencyPoint, ShardFiles]:
     """Download each shard's snapshot and its subsequent writes up to a common point in time."""
-    request = work.session.request
-    for stream in streams.all:
+    request = session.request
+    for stream in streams.values():
         stream.request_sync()
-    for stream in streams.all:
+    for stream in streams.values():
         if not stream.await_snapshot_start(request.wait):
             raise OperationError(
                 f"{stream.endpoint} did not start a snapshot within {request.wait:.0f} s", "Check the server log"
             )
-    with ShardDownloader(
-        streams.index_by_file_name(work.sources), work.directory, request.rate, follow=True
-    ) as downloader:
+    with ShardDownloader(streams, directory, request.rate, follow=True) as downloader:
         downloader.await_snapshots()
-        point, problem = work.session.read_end_offsets(work.sources, downloader.set_stream_end_offsets)
-        problem = problem or work.session.find_topology_change(work.view)
-        if problem:
-            return point, problem, {}
-        return point, "", downloader.await_files()
+        point = session.read_end_offsets(downloader.set_stream_end_offsets)
+        session.require_same_topology(view)
+        return point, downloader.await_files()
 
 
 def _build_manifest(
-    work: _BackupAttempt, point: ConsistencyPoint, received: Mapping[str, Sequence[ReceivedFile]]
+    session: BackupSession,
+    view: ClusterView,
+    point: ConsistencyPoint,
+    received: ShardFiles,
+    *,
+    label: str,
+    directory: str,
 ) -> Manifest:
     """Build the manifest for the downloaded files. Raises OperationError."""
-    session, view, sources, directory = work.session, work.view, work.sources, work.directory
+    sources = session.sources
     problem = backup_planning.find_slot_coverage_problem(source.slots for source in sources)
     if problem:
         raise OperationError(f"The backup is invalid: {problem}", "The files were discarded. Retry the backup")
     declared = os.path.join(directory, backup_planning.SERVERS_FILE)
-    replace_file(declared, json.dumps(session.query_configuration(sources), indent=1) + "\n", mode=0o600)
+    replace_file(declared, json.dumps(session.query_configuration(), indent=1) + "\n", mode=0o600)
     files = [(item.path, item.bytes, item.sha256) for items in received.values() for item in items]
     files.append((declared, os.path.getsize(declared), store.hash_file(declared)))
     newest = max(session.servers[source.node.id].version for source in sources)
@@ -582,7 +545,7 @@ def _build_manifest(
         engine=backup_planning.ENGINE,
         kind=session.request.kind,
         cluster=session.request.cluster,
-        label=work.label,
+        label=label,
         set=session.request.set,
         start=manifests.format_timestamp(
             point.moment if session.request.kind == backup_planning.RDB else session.start_time

@@ -189,12 +189,12 @@ class ReplicaStream:
         digest = hashlib.sha256()
         left, head, tail = size, b"", b""
         descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
-        with os.fdopen(descriptor, "wb", buffering=0) as file:
+        with os.fdopen(descriptor, "wb") as file:
             while left:
                 part = self._connection.read(min(left, CHUNK))
                 on_chunk(len(part))
                 digest.update(part)
-                _write_all_bytes(file.fileno(), part)
+                file.write(part)
                 head = head or part[:END_BYTES]
                 tail = (tail + part)[-END_BYTES:]
                 left -= len(part)
@@ -217,7 +217,7 @@ class ReplicaStream:
         descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
         self._connection.set_timeout(ACK_SECONDS / 4)
         try:
-            with os.fdopen(descriptor, "wb", buffering=0) as file:
+            with os.fdopen(descriptor, "wb") as file:
                 while (end := until()) is None or reached < end:
                     if next_ack.is_expired:
                         # The server disconnects silent replicas. Acknowledge offset 0 so that this one never counts toward WAIT.
@@ -230,7 +230,7 @@ class ReplicaStream:
                     if (end := until()) is not None:
                         part = part[: end - reached]
                     digest.update(part)
-                    _write_all_bytes(file.fileno(), part)
+                    file.write(part)
                     reached += len(part)
         finally:
             self._connection.set_timeout(self._connection.timeout)
@@ -249,9 +249,3 @@ def _open_socket(endpoint: Endpoint, options: ConnectionOptions) -> socket.socke
         raise UnreachableError(
             endpoint, f"unreachable: {error}", "Check that the server is running and that its port is open"
         ) from error
-
-
-def _write_all_bytes(descriptor: int, part: bytes) -> None:
-    view = memoryview(part)
-    while view:
-        view = view[os.write(descriptor, view) :]

@@ -54,6 +54,12 @@ class BackupShard:
         """Name of the shard, derived from its RDB file or AOF directory."""
         return self.file.split("/", 1)[0].removesuffix(".rdb")
 
+    def has_expected_key_count(self, kind: str, total: int, keyspace: Mapping[int, tuple[int, int]]) -> bool:
+        """Return whether a server has loaded the recorded number of keys. total includes those that expired while it was loading."""
+        has_expiring = any(expiring for _keys, expiring in keyspace.values())
+        # In an AOF backup, keys may have expired since the base snapshot.
+        return total == self.keys if kind == backup_planning.RDB or not has_expiring else total <= self.keys
+
 
 def parse_shards(manifest: Manifest) -> tuple[BackupShard, ...]:
     """Return the shards of a backup. Raises OperationError unless they cover every slot exactly once."""
@@ -144,7 +150,7 @@ def compute_hash_slot(key: bytes) -> int:
     return binascii.crc_hqx(key, 0) % SLOT_COUNT
 
 
-def group_keys_by_node(keys: Iterable[bytes], owners: Sequence[str]) -> dict[str, list[bytes]]:
+def group_keys_by_node(keys: Iterable[bytes], owners: Mapping[int, str]) -> dict[str, list[bytes]]:
     """Group keys by the node that owns their slot. owners is indexed by slot."""
     groups: dict[str, list[bytes]] = {}
     for key in keys:

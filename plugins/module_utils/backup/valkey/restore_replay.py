@@ -8,7 +8,7 @@ interrupted replay can resume from its last cursor.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Any
 
 from ...errors import OperationError
@@ -30,34 +30,17 @@ RETRY_SECONDS = 0.5
 TRANSIENT_ERRORS = ("MOVED", "ASK", "CLUSTERDOWN", "TRYAGAIN", "LOADING", "READONLY", "IOERR", "NOREPLICAS", "OOM")
 
 
-@dataclass(frozen=True)
-class SlotMap:
-    """The target cluster's topology and the owner of each slot."""
-
-    view: ClusterView
-    owners: tuple[str, ...]
-
-    @classmethod
-    def from_cluster_view(cls, view: ClusterView) -> SlotMap:
-        """Create a target from a view in which all slots are assigned."""
-        return cls(view, tuple(view.slot_owners[slot] for slot in range(len(view.slot_owners))))
-
-    def get_address(self, node: str) -> tuple[str, int]:
-        """Return a node's announced address and port."""
-        return self.view.nodes_by_id[node].address, self.view.nodes_by_id[node].port
-
-
 class ShardKeyCopier:
     """Replays one shard.
 
-    source connects to the temporary server and fleet to the cluster. inspect returns the current topology.
+    source connects to the temporary server and fleet to the cluster. inspect returns the current topology, with all slots assigned.
     """
 
     def __init__(self, source: Client, fleet: ClientPool, inspect: Callable[[], ClusterView]) -> None:
         self._source = source
         self._fleet = fleet
         self._inspect = inspect
-        self._slot_map = SlotMap.from_cluster_view(inspect())
+        self._view = inspect()
 
     def copy_keys(
         self,
@@ -72,11 +55,9 @@ class ShardKeyCopier:
         for database in [number for number in databases if number >= part.database]:
             if database != part.database:
                 part = replace(part, database=database, cursor=0)
-            raise_on_error(run_raw_pipeline(self._source, [("SELECT", database)])[0])
+            _run_raw_command(self._source, "SELECT", database)
             while True:
-                cursor, keys = raise_on_error(
-                    run_raw_pipeline(self._source, [("SCAN", part.cursor, "COUNT", SCAN_KEYS)])[0]
-                )
+                cursor, keys = _run_raw_command(self._source, "SCAN", part.cursor, "COUNT", SCAN_KEYS)
                 self._migrate_keys(keys, database)
                 part = replace(part, cursor=int(cursor), keys=part.keys + len(keys))
                 save(part)
@@ -91,7 +72,7 @@ class ShardKeyCopier:
         """Migrate keys to their owners, retrying transient errors. Raises OperationError."""
         left = list(keys)
         for attempt in range(RETRIES):
-            groups = restore_planning.group_keys_by_node(left, self._slot_map.owners)
+            groups = restore_planning.group_keys_by_node(left, self._view.slot_owners)
             replies = run_raw_pipeline(
                 self._source, [self._build_migrate_command(node, group, database) for node, group in groups.items()]
             )
@@ -106,11 +87,11 @@ class ShardKeyCopier:
                 )
             left = [key for node in failed for key in groups[node]]
             sleep(RETRY_SECONDS)
-            self._slot_map = SlotMap.from_cluster_view(self._inspect())
+            self._view = self._inspect()
 
     def _build_migrate_command(self, node: str, keys: Sequence[bytes], database: int) -> list[Any]:
-        address, port = self._slot_map.get_address(node)
-        words = ["MIGRATE", address, port, "", database, MIGRATE_MILLISECONDS, "COPY", "REPLACE"]
+        owner = self._view.nodes_by_id[node]
+        words = ["MIGRATE", owner.address, owner.port, "", database, MIGRATE_MILLISECONDS, "COPY", "REPLACE"]
         return [*words, *build_auth_arguments(self._fleet), "KEYS", *keys]
 
     def _restore_functions(self) -> None:
@@ -119,9 +100,9 @@ class ShardKeyCopier:
         [libraries] = run_raw_pipeline(self._source, [("FUNCTION", "LIST")])
         if isinstance(payload, Exception) or not libraries:
             return
-        for node in self._slot_map.view.primaries:
+        for node in self._view.primaries:
             client = self._fleet.get_client(Endpoint(node.address, node.port))
-            raise_on_error(run_raw_pipeline(client, [("FUNCTION", "RESTORE", payload, "REPLACE")])[0])
+            _run_raw_command(client, "FUNCTION", "RESTORE", payload, "REPLACE")
 
     def compare_keys(self, number: int, databases: Sequence[int]) -> tuple[int, list[str]]:
         """Compare `number` random keys per database, or all keys if it is 0, between the backup and the cluster.
@@ -130,16 +111,14 @@ class ShardKeyCopier:
         """
         total, mismatches = 0, []
         for database in databases:
-            raise_on_error(run_raw_pipeline(self._source, [("SELECT", database)])[0])
+            _run_raw_command(self._source, "SELECT", database)
             cursor: Any = b"0"
             while True:
                 if number:
                     keys = sorted({key for key in run_raw_pipeline(self._source, [("RANDOMKEY",)] * number) if key})
                     cursor = b"0"
                 else:
-                    cursor, keys = raise_on_error(
-                        run_raw_pipeline(self._source, [("SCAN", cursor, "COUNT", SCAN_KEYS)])[0]
-                    )
+                    cursor, keys = _run_raw_command(self._source, "SCAN", cursor, "COUNT", SCAN_KEYS)
                 for start in range(0, len(keys), COMPARE_KEYS):
                     mismatches += self._find_differing_keys(keys[start : start + COMPARE_KEYS], database)
                 total += len(keys)
@@ -150,8 +129,9 @@ class ShardKeyCopier:
     def _find_differing_keys(self, keys: Sequence[bytes], database: int) -> list[str]:
         expected = read_key_digests(self._source, keys, database)
         mismatches = []
-        for node, group in restore_planning.group_keys_by_node(keys, self._slot_map.owners).items():
-            client = self._fleet.get_client(Endpoint(*self._slot_map.get_address(node)))
+        for node, group in restore_planning.group_keys_by_node(keys, self._view.slot_owners).items():
+            owner = self._view.nodes_by_id[node]
+            client = self._fleet.get_client(Endpoint(owner.address, owner.port))
             actual = read_key_digests(client, group, database)
             mismatches += [key for key in group if not _is_same_value(expected.get(key), actual.get(key))]
         if not mismatches:
@@ -159,6 +139,10 @@ class ShardKeyCopier:
         # A key that expired between the two reads has now expired on the temporary server as well.
         still = read_key_digests(self._source, mismatches, database)
         return [repr(key) for key in mismatches if key in still]
+
+
+def _run_raw_command(client: Client, *command: Any) -> Any:
+    return raise_on_error(run_raw_pipeline(client, [command])[0])
 
 
 def _is_same_value(one: Fingerprint | None, other: Fingerprint | None) -> bool:

@@ -52,15 +52,6 @@ class RestoreRequest:
     choice: str = unfinished_restore.AUTO
 
 
-@dataclass(frozen=True)
-class RestoreProgress:
-    """The progress of a restore. total is the number of keys in the backup."""
-
-    state: RestoreState
-    total: int
-    changed: bool
-
-
 class _StateFile:
     """The state file that preserves restore progress between runs."""
 
@@ -154,8 +145,8 @@ class TargetCluster:
         return sum(space.keys - space.expiring for space in keyspace)
 
 
-def find_backup(directory: str, label: str, *, deep: bool) -> store.StoredBackup:
-    """Find and validate a backup. With deep, also verify its checksums. Raises OperationError."""
+def find_backup(directory: str, label: str, *, deep: bool) -> tuple[str, Manifest]:
+    """Validate a backup, by default the latest, and return its path and manifest. deep verifies checksums. Raises OperationError."""
     known = store.list_backup_labels(directory, backup_planning.ENGINE)
     if not label:
         good = [item for item in store.list_backups(directory, backup_planning.ENGINE) if not item.problems]
@@ -175,7 +166,7 @@ def find_backup(directory: str, label: str, *, deep: bool) -> store.StoredBackup
             f"{backup.path} is damaged: {'; '.join(backup.problems)}",
             "Nothing was changed. Restore another backup, or fetch an intact copy of this one",
         )
-    return backup
+    return backup.path, backup.manifest
 
 
 def require_enough_memory(shards: tuple[BackupShard, ...], servers: Mapping[str, ServerInfo], *, flushed: bool) -> None:
@@ -225,14 +216,12 @@ def _should_resume(request: RestoreRequest, last: RestoreState | None) -> bool:
     return resumes
 
 
-def _select_backup(directory: str, label: str, last: RestoreState | None, *, deep: bool) -> store.StoredBackup:
-    backup = find_backup(directory, label, deep=deep)
-    if last and not label and not last.returning and backup.label == last.before:
+def _reject_pre_restore_backup(latest: str, last: RestoreState | None) -> None:
+    if last and not last.returning and latest == last.before:
         raise OperationError(
-            f"The latest backup, {backup.label}, contains the data that the last restore replaced",
+            f"The latest backup, {latest}, contains the data that the last restore replaced",
             f"Nothing was changed. To repeat that restore, set restore_label={last.label}. To undo it, set restore_action=rollback",
         )
-    return backup
 
 
 class RestoreSession:
@@ -262,25 +251,22 @@ class RestoreSession:
                 f"A restore of {last.label} is unfinished ({self.state_file.path})",
                 f"Resume that restore (label={last.label}) or roll it back (action=rollback) before starting another",
             )
-        backup = _select_backup(self.request.backup_dir, label, last, deep=not is_resuming)
-        if backup.manifest is None:
-            raise OperationError(f"{backup.path} no longer has a manifest", "Specify the label of another backup")
+        path, manifest = find_backup(self.request.backup_dir, label, deep=not is_resuming)
+        if not label:
+            _reject_pre_restore_backup(manifest.label, last)
         servers = self.target.query_primaries(view)
         problem = restore_planning.find_version_problem(
-            backup.manifest.versions["valkey"],
+            manifest.versions["valkey"],
             temporary_server.detect_valkey_version(self.request.program),
             {view.nodes_by_id[node].endpoint: server.version for node, server in servers.items()},
         )
         if problem:
             raise OperationError(problem, "Nothing was changed. Restore to servers that run the same version or later")
-        self.target.require_enough_databases(backup.path, restore_planning.parse_shards(backup.manifest), view)
+        shards = restore_planning.parse_shards(manifest)
+        self.target.require_enough_databases(path, shards, view)
         if is_resuming and last is not None:
-            return last, backup.manifest, view
-        require_enough_memory(
-            restore_planning.parse_shards(backup.manifest),
-            servers,
-            flushed=self.request.existing == restore_planning.FLUSH,
-        )
+            return last, manifest, view
+        require_enough_memory(shards, servers, flushed=self.request.existing == restore_planning.FLUSH)
         keys = sum(server.keys for server in servers.values())
         if keys and self.request.existing == restore_planning.REFUSE:
             raise OperationError(
@@ -289,16 +275,19 @@ class RestoreSession:
                 "(module option: existing) to 'replace' or 'flush'",
             )
         state = RestoreState(
-            backup.label, tuple(sorted(members)), self.request.existing if keys else restore_planning.REFUSE
+            manifest.label, tuple(sorted(members)), self.request.existing if keys else restore_planning.REFUSE
         )
-        return state, backup.manifest, view
+        return state, manifest, view
 
     def is_out_of_time(self) -> bool:
         """Return whether this run has exhausted its time budget."""
         return self._budget.is_expired
 
-    def run(self) -> RestoreProgress:
-        """Restore until finished or out of time. Raises OperationError, ValkeyError, OSError."""
+    def run(self) -> tuple[RestoreState, int]:
+        """Restore until finished or out of time, and return the state and the backup's key count.
+
+        Raises OperationError, ValkeyError, OSError.
+        """
         state, manifest, view = self.plan()
         shards = restore_planning.parse_shards(manifest)
         total = sum(shard.keys for shard in shards)
@@ -316,7 +305,7 @@ class RestoreSession:
             if all(state.parts.get(shard.name, ShardProgress()).done for shard in shards):
                 self._check_key_count(state)
                 state = replace(state, reached=restore_planning.DONE)
-        return RestoreProgress(self.state_file.save(state), total, True)
+        return self.state_file.save(state), total
 
     def _prepare_cluster(self, state: RestoreState, view: ClusterView) -> RestoreState:
         """Back up the existing data, then flush it if requested."""
@@ -452,8 +441,12 @@ class _ShardRestorer:
             if part.server != server:
                 persistent = sum(number - expiring for number, expiring in keyspace.values())
                 part = ShardProgress(server, lasting=persistent, loaded=keys, expired=expired)
-                with source.stop_on_error():
-                    _check_loaded_key_count(shard, self._kind, part, keyspace)
+                if not shard.has_expected_key_count(self._kind, keys + expired, keyspace):
+                    source.stop()
+                    raise OperationError(
+                        f"{shard.file} has {keys + expired} keys, but the manifest records {shard.keys}",
+                        "Restore another backup",
+                    )
             replay = ShardKeyCopier(client, fleet, self._session.target.build_topology_reader(fleet))
             part = replay.copy_keys(
                 part, sorted(keyspace), self._should_stop, lambda step: self._save_progress(shard.name, step)
@@ -478,20 +471,6 @@ class _ShardRestorer:
             if self._should_stop():
                 return False
         return True
-
-
-def _check_loaded_key_count(
-    shard: BackupShard, kind: str, part: ShardProgress, keyspace: Mapping[int, tuple[int, int]]
-) -> None:
-    """Compare the number of loaded keys with the manifest. Raises OperationError."""
-    total = part.loaded + part.expired
-    expiring = any(number for _keys, number in keyspace.values())
-    # In an AOF backup, keys may have expired since the base snapshot.
-    exact = kind == backup_planning.RDB or not expiring
-    if total > shard.keys or (exact and total != shard.keys):
-        raise OperationError(
-            f"{shard.file} has {total} keys, but the manifest records {shard.keys}", "Restore another backup"
-        )
 
 
 def _stop_temporary_servers(request: RestoreRequest, options: ConnectionOptions, label: str) -> None:
