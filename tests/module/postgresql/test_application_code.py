@@ -181,7 +181,7 @@ def test_drill_probes_find_unqualified_tables_without_privileges(shop: Shop) -> 
     options = "SET default_transaction_read_only = off; SET ROLE postgres"
     shop.server.query(f"{options}; COMMIT; CREATE EXTENSION citext; CREATE TABLE others AS SELECT 1 AS id", "shop")
     shop.define("ALTER TABLE customers ADD name citext")
-    server = temporary_instance.TemporaryInstance(str(shop.server.directory), "", shop.server.port, shop.bin_dir, 0, 0)
+    server = temporary_instance.TemporaryInstance(str(shop.server.directory), shop.server.port, shop.bin_dir)
     texts = [
         "SELECT count(*) = 1 FROM customers, others;",
         "SELECT false",
@@ -189,8 +189,8 @@ def test_drill_probes_find_unqualified_tables_without_privileges(shop: Shop) -> 
         "SELECT true, false",
         "SELECT FROM customers, others",
     ]
-    results = temporary_instance.run_check_queries(server, [{"database": "shop", "query": text} for text in texts])
-    assert [passed for _name, passed, _detail in results] == [True, False, False, False, False], results
+    results = [temporary_instance.run_probe_query(server, {"database": "shop", "query": text}) for text in texts]
+    assert [check.ok for check in results] == [True, False, False, False, False], results
     assert [check.ok for check in extension_checks.check_extensions(server, "shop")] == [True]
     assert shop.callers() == {"index": LIMITED}
 

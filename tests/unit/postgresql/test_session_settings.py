@@ -81,7 +81,6 @@ def test_client_programs_get_their_arguments_from_the_client() -> None:
         "_postgresql_upgrade.py: plan_upgrade",
         "dump_loader.py: _load_tables",
         "dump_loader.py: _restore_toc_entries",
-        "postgresql_drill.py: _restore_and_verify_backup",
     ]
 
 

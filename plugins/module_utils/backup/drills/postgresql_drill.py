@@ -7,7 +7,6 @@ import os
 from collections.abc import Sequence
 
 from ...errors import OperationError
-from ...host.progress.command import run_program
 from ...pgbackrest import recovery
 from ...pgbackrest.repository import find_newest_backup
 from ..physical import extension_checks, physical_backup, recoverability, temporary_instance
@@ -56,55 +55,38 @@ def _restore_and_verify_backup(
     with temporary_instance.restore_instance(
         context, arguments, parent=parent, port=PORT, timeout=RECOVERY_SECONDS
     ) as server:
-        checks = [
-            DrillCheck(
-                "recovery",
-                server.client.fetch_value("SELECT NOT pg_is_in_recovery()"),
-                "to the end of the archive",
-            )
-        ]
+        is_promoted = server.client.fetch_value("SELECT NOT pg_is_in_recovery()")
+        checks = [DrillCheck("recovery", is_promoted, "to the end of the archive")]
         # Time of the last commit according to the primary's clock. On an idle cluster, this can be old.
         last = server.client.fetch_value("SELECT extract(epoch FROM pg_last_xact_replay_timestamp())")
         for database in server.client.fetch_column("SELECT datname FROM pg_database WHERE datallowconn"):
             checks += extension_checks.check_extensions(server, database)
-        checks.append(
-            _run_check_program(
-                "pg_amcheck", server, ["--all", "--install-missing", "--heapallindexed", "--no-strict-names"]
-            )
-        )
-        checks += [
-            DrillCheck(f"probe {name}", ok, detail)
-            for name, ok, detail in temporary_instance.run_check_queries(server, job.options.get("probes", []))
-        ]
+        checks.append(_run_amcheck(server))
+        checks += [temporary_instance.run_probe_query(server, probe) for probe in job.options.get("probes", [])]
         if server.client.fetch_value("SHOW data_checksums") == "on":
             checks.append(_verify_checksums(server))
     rpo = max(0.0, begin - float(last)) if last else None
-    return tuple(checks), server.restore_seconds + server.start_seconds, rpo
+    return tuple(checks), server.restore_seconds, rpo
 
 
-def _run_check_program(name: str, server: temporary_instance.TemporaryInstance, options: Sequence[str]) -> DrillCheck:
+def _run_amcheck(server: temporary_instance.TemporaryInstance) -> DrillCheck:
     # With --all, the options of this connection also apply to the other databases.
-    arguments = server.client.build_cli_arguments(option="--maintenance-db")
+    arguments = ["--progress", *server.client.build_cli_arguments(option="--maintenance-db")]
+    arguments += ["--all", "--install-missing", "--heapallindexed", "--no-strict-names"]
     try:
-        run_program(
-            [f"{server.bin_dir}/{name}", "--progress", *arguments, *options],
-            user=temporary_instance.USER,
-            seconds=CHECK_SECONDS,
-            progress="Checking all tables and indexes",
-        )
+        server.run_program("pg_amcheck", *arguments, seconds=CHECK_SECONDS, progress="Checking all tables and indexes")
     except OperationError as error:
-        return DrillCheck(name, False, str(error)[:400])
-    return DrillCheck(name, True, "every table and index")
+        return DrillCheck("pg_amcheck", False, str(error)[:400])
+    return DrillCheck("pg_amcheck", True, "every table and index")
 
 
 def _verify_checksums(server: temporary_instance.TemporaryInstance) -> DrillCheck:
     """Stop the server and verify all page checksums."""
+    data = f"--pgdata={server.data_dir}"
     try:
-        stop = [f"{server.bin_dir}/pg_ctl", f"--pgdata={server.data_dir}", "--mode=fast", "--wait", "stop"]
-        run_program(stop, user=temporary_instance.USER, seconds=CHECK_SECONDS)
-        command = [f"{server.bin_dir}/pg_checksums", "--check", "--progress", f"--pgdata={server.data_dir}"]
-        reported = run_program(
-            command, user=temporary_instance.USER, seconds=CHECK_SECONDS, progress="Verifying page checksums"
+        server.run_program("pg_ctl", data, "--mode=fast", "--wait", "stop", seconds=CHECK_SECONDS)
+        reported = server.run_program(
+            "pg_checksums", "--check", "--progress", data, seconds=CHECK_SECONDS, progress="Verifying page checksums"
         )
     except OperationError as error:
         return DrillCheck("pg_checksums", False, str(error)[:400])

@@ -53,6 +53,14 @@ class TargetServer:
         arguments = self.client.build_cli_arguments(database, "--dbname", **settings)
         return run_program([path, *arguments, *options], environment=self.client.environment, given=given)
 
+    def has_database(self, name: str) -> bool:
+        """Return whether a database exists."""
+        return bool(self.client.fetch_value(f"SELECT 1 FROM pg_database WHERE datname = {quote_literal(name)}"))
+
+    def has_user_relations(self, database: str) -> bool:
+        """Return whether a database has tables, views or sequences that belong to no extension."""
+        return bool(self.client.fetch_value(_USER_RELATIONS, database))
+
     def run_dump_script(self, script: str, database: str) -> None:
         """Run the output of pg_dump in one transaction."""
         command = self.client.build_psql_command(self.context.require_config_section("postgresql")["bin_dir"], database)
@@ -85,11 +93,11 @@ def load_dump(
 
     properties are the database-level properties. Raises OperationError, leaving the existing data unchanged.
     """
-    into = desired.into or desired.database
-    exists = bool(server.client.fetch_value(f"SELECT 1 FROM pg_database WHERE datname = {quote_literal(into)}"))
+    into = desired.target_database
+    exists = server.has_database(into)
     # Dumps of earlier releases lack some properties, which are then taken from the database that is replaced.
     current = logical_backup.read_database_properties(server.client, into) if exists else {}
-    listing = _read_dump_toc(server.context, directory)
+    listing = logical_backup.read_dump_listing(server.context, directory)
     roles = set(server.client.fetch_column("SELECT rolname FROM pg_roles"))
     # A data-only dump does not list its schemas.
     is_data_only = exists and desired.kind == "data"
@@ -100,7 +108,7 @@ def load_dump(
         return _load_data_only(server, dump, into, exists, check)
     if desired.tables:
         return _load_tables(server, desired, dump, exists, check)
-    used = exists and bool(server.client.fetch_value(USER_RELATIONS, into))
+    used = exists and server.has_user_relations(into)
     if used and not desired.replace:
         raise OperationError(
             f"Database {into} exists and is not empty. Nothing was changed. Restore into another database (restore_into), or "
@@ -121,17 +129,11 @@ def load_dump(
     return {"database": into, "replaces": used, "kept": kept, "tables": len(dump.toc.tables), "warnings": warnings}
 
 
-USER_RELATIONS = """
+_USER_RELATIONS = """
 SELECT 1 FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
 WHERE n.nspname NOT LIKE 'pg\\_%' AND n.nspname <> 'information_schema' AND c.relkind IN ('r', 'p', 'v', 'm', 'S', 'f')
 AND NOT EXISTS (SELECT 1 FROM pg_depend d WHERE d.objid = c.oid AND d.deptype = 'e') LIMIT 1
 """
-
-
-def _read_dump_toc(context: BackupContext, directory: str) -> str:
-    return run_program(
-        [logical_backup.get_program_path(context, "pg_restore"), "--list", directory], what="pg_restore --list"
-    )
 
 
 def _require_roles_exist(known: set[str], dump: Dump) -> None:
@@ -161,7 +163,7 @@ def _restore_to_temporary_database(
     server.client.execute(build_create_database_sql(name, dump.properties))
     try:
         _restore_database(server, dump, name, desired.parallel)
-        restored = int(server.client.fetch_value(_COUNT_TABLES, name))
+        restored = len(server.client.fetch_column(_TABLE_NAMES, name))
         if restored < len(dump.toc.tables):
             raise OperationError(
                 f"The dump contains {len(dump.toc.tables)} tables, but only {restored} were restored. {into} was not changed"
@@ -234,12 +236,6 @@ def _start_job_schedulers(server: TargetServer, dump: Dump, database: str) -> li
             "Fix the error and rerun the restore",
         ) from error
     return []
-
-
-_COUNT_TABLES = """
-SELECT count(*) FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
-WHERE c.relkind IN ('r', 'p') AND n.nspname NOT LIKE 'pg\\_%' AND n.nspname <> 'information_schema'
-"""
 
 
 def _swap_databases(server: TargetServer, name: str, into: str, exists: bool) -> str:
@@ -320,7 +316,7 @@ WHERE c.relkind IN ('r', 'p') AND n.nspname NOT LIKE 'pg\\_%' AND n.nspname <> '
 def _load_tables(
     server: TargetServer, desired: RestoreRequest, dump: Dump, exists: bool, check: bool
 ) -> dict[str, Any]:
-    into = desired.into or desired.database
+    into = desired.target_database
     missing = [table for table in desired.tables if table not in dump.toc.tables]
     if missing:
         raise OperationError(

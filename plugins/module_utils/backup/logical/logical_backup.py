@@ -35,24 +35,12 @@ SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_curre
 
 
 def run_dump_job(context: BackupContext, job: BackupJob) -> JobResult:
-    """Run a logical backup job against the most suitable member. Raises OperationError."""
-    return create_dumps(
-        context,
-        sections=job.options.get("sections") or ["full", "globals"],
-        databases=job.options.get("databases") or [],
-        parallel=job.options.get("parallel", 2),
-        prefer=job.options.get("source", "replica"),
-    )
-
-
-def create_dumps(
-    context: BackupContext, *, sections: Sequence[str], databases: Sequence[str], parallel: int, prefer: str
-) -> JobResult:
-    """Create one backup per section and database. An empty list selects all databases. Raises OperationError."""
+    """Create one backup per section and database, from the most suitable member. Raises OperationError."""
+    sections, parallel = job.options.get("sections") or ["full", "globals"], job.options.get("parallel", 2)
     removed = store.remove_partial_backups(context.backup_dir, ENGINE)
     known = store.list_backups(context.backup_dir, ENGINE)
-    candidates = contexts.rank_dump_sources(contexts.wait_for_leader(context, 60), prefer)
-    names = _list_databases(context, candidates, databases)
+    candidates = contexts.rank_dump_sources(contexts.wait_for_leader(context, 60), job.options.get("source", "replica"))
+    names = _list_databases(context, candidates, job.options.get("databases") or [])
     wanted = [(section, "") for section in sections if section == "globals"]
     wanted += [(section, name) for name in names for section in sections if section != "globals"]
     labels, size, errors = [], 0, []
@@ -134,9 +122,9 @@ def _create_dump(context: BackupContext, member: PatroniMember, section: str, na
             _dump_globals(context, client, directory)
         else:
             compress = "--compress=zstd:3" if int(version) // 10000 >= _ZSTD_SINCE else "--compress=3"
-            _dump_database(
-                context, client, directory, name, [*SECTION_OPTIONS[section], f"--jobs={parallel}", compress]
-            )
+            options = [*SECTION_OPTIONS[section], f"--jobs={parallel}", compress]
+            dump_database(context, client, name, f"{directory}/{DUMP}", options)
+            read_dump_listing(context, f"{directory}/{DUMP}")
         manifest = Manifest(
             engine=ENGINE,
             kind=section,
@@ -199,21 +187,26 @@ def _dump_globals(context: BackupContext, client: SqlClient, directory: str) -> 
     )
 
 
-def _dump_database(
-    context: BackupContext, client: SqlClient, directory: str, name: str, options: Sequence[str]
+def dump_database(
+    context: BackupContext, client: SqlClient, name: str, path: str, options: Sequence[str], *, what: str = "pg_dump"
 ) -> None:
+    """Write a directory-format dump to path. `what` names the command in errors. Raises OperationError."""
     run_program(
         [
             get_program_path(context, "pg_dump"),
             "--format=directory",
-            f"--file={directory}/{DUMP}",
+            f"--file={path}",
             *options,
             *client.build_cli_arguments(name, client_encoding=None),
         ],
         environment=client.environment,
-        what="pg_dump",
+        what=what,
     )
-    run_program([get_program_path(context, "pg_restore"), "--list", f"{directory}/{DUMP}"], what="pg_restore --list")
+
+
+def read_dump_listing(context: BackupContext, path: str) -> str:
+    """Return the output of `pg_restore --list`. Raises OperationError if the dump is unreadable."""
+    return run_program([get_program_path(context, "pg_restore"), "--list", path], what="pg_restore --list")
 
 
 def get_program_path(context: BackupContext, name: str) -> str:

@@ -11,15 +11,13 @@ from collections.abc import Sequence
 from typing import Any
 
 from ...errors import OperationError
-from ...host.progress.command import run_program
 from ...pgbackrest import archiver, recovery
-from ...postgresql.sql import quote_literal
 from ..physical import extension_checks, physical_backup, temporary_instance
 from ..scheduling import context as contexts
 from ..scheduling.context import BackupContext
 from ..storage import service_user, store
 from . import logical_backup
-from .dump_loader import USER_RELATIONS, TargetServer, build_target_server, load_dump, load_roles
+from .dump_loader import TargetServer, build_target_server, load_dump, load_roles
 from .restore_request import RestoreRequest
 
 SCRATCH = "scratch"
@@ -90,10 +88,9 @@ def _restore_physical_backup(
     if not check:
         _remove_leftover_dumps(parent)
     contexts.require_free_space(parent, int(plan.backup.size * 1.3), f"the restore of {plan.backup.label}")
-    into = request.into or request.database
     if check:
-        exists = bool(server.client.fetch_value(f"SELECT 1 FROM pg_database WHERE datname = {quote_literal(into)}"))
-        return {**done, "database": into, "replaces": exists and bool(server.client.fetch_value(USER_RELATIONS, into))}
+        into = request.target_database
+        return {**done, "database": into, "replaces": server.has_database(into) and server.has_user_relations(into)}
     arguments = [*plan.arguments, f"--db-include={request.database}"]
     with tempfile.TemporaryDirectory(prefix=_PREFIX, dir=parent) as scratch:
         servers = os.path.join(context.backup_dir, service_user.SERVERS_DIRECTORY)
@@ -108,36 +105,24 @@ def _restore_physical_backup(
                 )
             unlogged = instance.client.fetch_column(logical_backup.UNLOGGED, request.database)
             properties = logical_backup.read_database_properties(instance.client, request.database)
-            run_program(
-                [
-                    logical_backup.get_program_path(context, "pg_dump"),
-                    "--format=directory",
-                    f"--file={directory}",
-                    f"--jobs={request.parallel}",
-                    *instance.client.build_cli_arguments(request.database, client_encoding=None),
-                ],
-                what=f"pg_dump of {plan.backup.label}",
-            )
-            seconds = instance.restore_seconds + instance.start_seconds
+            options, what = [f"--jobs={request.parallel}"], f"pg_dump of {plan.backup.label}"
+            logical_backup.dump_database(context, instance.client, request.database, directory, options, what=what)
         loaded = load_dump(server, request, directory, properties, check)
         warnings = [
             *plan.warnings,
             *loaded.get("warnings", ()),
             *_warn_about_unlogged_tables(request, unlogged, "a physical backup"),
         ]
-        return {**done, **loaded, "seconds": round(seconds, 1), "warnings": warnings}
+        return {**done, **loaded, "seconds": round(instance.restore_seconds, 1), "warnings": warnings}
 
 
 def _warn_about_unlogged_tables(request: RestoreRequest, unlogged: Sequence[str], source: str) -> list[str]:
     """Return a warning if any unlogged tables will be restored empty."""
     tables = ", ".join(table for table in unlogged if not request.tables or table in request.tables)
-    return (
-        [
-            f"These unlogged tables will be empty after the restore because {source} does not include their rows: {tables}."
-        ]
-        if tables
-        else []
+    warning = (
+        f"These unlogged tables will be empty after the restore because {source} does not include their rows: {tables}."
     )
+    return [warning] if tables else []
 
 
 def _remove_leftover_dumps(parent: str) -> None:
@@ -150,16 +135,9 @@ def plan_physical_restore(
     context: BackupContext, request: RestoreRequest, server: TargetServer, check: bool
 ) -> recovery.RecoveryPlan:
     """Plan a physical restore. Raises OperationError with the recoverable range if the target is unreachable."""
-    target = recovery.parse_recovery_target(request.type, request.target)
-    recovery_request = recovery.RecoveryRequest(
-        target, request.exclusive, request.label, request.timeline, request.system_identifier
-    )
-    if check:
-        return physical_backup.plan_restore(
-            context,
-            physical_backup.read_catalog(context),
-            recovery_request,
-            int(server.client.fetch_value(_CURRENT_LSN)),
-        )
-    archiver.archive_current_segment(server.client)
-    return physical_backup.plan_restore(context, physical_backup.read_catalog(context), recovery_request)
+    recovery_request = recovery.parse_recovery_request(vars(request))
+    # A dry run archives nothing, and counts on the WAL that the restore would archive.
+    pending = int(server.client.fetch_value(_CURRENT_LSN)) if check else 0
+    if not check:
+        archiver.archive_current_segment(server.client)
+    return physical_backup.plan_restore(context, physical_backup.read_catalog(context), recovery_request, pending)

@@ -44,6 +44,11 @@ class RestoreRequest:
     declared_passwords: Mapping[str, str] = field(default_factory=dict, repr=False)
     absent_users: Sequence[str] = ()
 
+    @property
+    def target_database(self) -> str:
+        """The database to restore into."""
+        return self.into or self.database
+
 
 def parse_request(content: Mapping[str, Any]) -> RestoreRequest:
     """Parse a restore request from a dictionary. Raises OperationError if it is invalid."""
@@ -71,14 +76,14 @@ def parse_request(content: Mapping[str, Any]) -> RestoreRequest:
         raise OperationError(
             "Dumps do not support point-in-time recovery. restore_type and restore_target require restore_source=physical"
         )
-    if (request.into or request.database) in ("postgres", "template0", "template1"):
+    if request.target_database in ("postgres", "template0", "template1"):
         raise OperationError(
-            f"{request.into or request.database} is a system database. Restore into another database (restore_into)"
+            f"{request.target_database} is a system database. Restore into another database (restore_into)"
         )
     if request.tables and request.kind != "full":
         raise OperationError("restore_tables requires a full dump. Set restore_kind=full")
-    if len(request.into or request.database) > _MAX_NAME_LENGTH - 24:
+    if len(request.target_database) > _MAX_NAME_LENGTH - 24:
         raise OperationError(
-            f"Database name {request.into or request.database!r} is too long. Limit restore_into to {_MAX_NAME_LENGTH - 24} characters"
+            f"Database name {request.target_database!r} is too long. Limit restore_into to {_MAX_NAME_LENGTH - 24} characters"
         )
     return request

@@ -13,6 +13,7 @@ from ...host.files.privileges import run_as_user
 from ...host.polling import poll, sleep
 from ...host.progress.command import run_program
 from ...host.progress.estimate import PGBACKREST_PROGRESS_OPTION
+from ...patroni.cluster import PatroniMember
 from ...pgbackrest import catalog, recovery
 from ...pgbackrest.reachable_hosts import exclude_unreachable_hosts
 from ...pgbackrest.repository import Backup, Stanza
@@ -59,21 +60,14 @@ def run_backup_job(context: BackupContext, job: BackupJob) -> JobResult:
     return JobResult(f"{job.options['type']} backup {', '.join(labels)}{note}", {"postgresql": labels}, stored)
 
 
-def plan_backup_expiry(repository: Mapping[str, Any], backups: Sequence[Backup]) -> expiry.ExpiryPlan:
-    """Return the expiry of one repository's backups."""
-    count, days = int(repository.get("retention_full", 2)), int(repository.get("retention_days", 0))
-    return expiry.plan_expiry(
-        backups, repository["number"], count=count, days=days, now=clock.get_utc_time().timestamp()
-    )
-
-
 def _expire_backups(context: BackupContext, repository: Mapping[str, Any], confirmed: bool) -> Sequence[str]:
     number = repository["number"]
-    plan = (
-        expiry.ExpiryPlan(((f"--repo={number}",),))
-        if confirmed
-        else plan_backup_expiry(repository, inspect_repository(context, number).backups)
-    )
+    if confirmed:
+        plan = expiry.ExpiryPlan(((f"--repo={number}",),))
+    else:
+        count, days = int(repository.get("retention_full", 2)), int(repository.get("retention_days", 0))
+        backups = inspect_repository(context, number).backups
+        plan = expiry.plan_expiry(backups, number, count=count, days=days, now=clock.get_utc_time().timestamp())
     for options in plan.commands:
         run_pgbackrest(context, [*options, "expire"])
     return plan.protected
@@ -91,7 +85,7 @@ def _take_backup(context: BackupContext, repository: Mapping[str, Any], kind: st
     if context.set:
         options.append(f"--annotation=set={context.set}")
     for attempt in range(1, ATTEMPTS + 1):
-        leader = _await_leader(context)
+        leader = contexts.find_healthy_leader(contexts.wait_for_leader(context, FAILOVER_SECONDS))
         with run_as_user("postgres"):
             members = exclude_unreachable_hosts()
         try:
@@ -116,18 +110,11 @@ def _take_backup(context: BackupContext, repository: Mapping[str, Any], kind: st
     return created[-1]
 
 
-def _await_leader(context: BackupContext) -> tuple[str, int | None]:
-    cluster = contexts.wait_for_leader(context, FAILOVER_SECONDS)
-    return next((member.name, member.timeline) for member in cluster.members if member.is_leader and member.is_healthy)
-
-
-def _has_leader_changed(context: BackupContext, leader: tuple[str, int | None]) -> bool:
+def _has_leader_changed(context: BackupContext, earlier: PatroniMember | None) -> bool:
     """Return whether the leader or the timeline has changed, waiting briefly for a failover in progress."""
     for _attempt in poll(FAILOVER_SECONDS / 2, 1):
-        cluster = contexts.query_patroni_cluster(context)
-        healthy = [member for member in cluster.members if member.is_leader and member.is_healthy]
-        if healthy:
-            return (healthy[0].name, healthy[0].timeline) != leader
+        if leader := contexts.find_healthy_leader(contexts.query_patroni_cluster(context)):
+            return not earlier or (leader.name, leader.timeline) != (earlier.name, earlier.timeline)
     return True
 
 
@@ -162,16 +149,16 @@ def _build_pgbackrest_runner(context: BackupContext) -> catalog.CommandRunner:
 def query_primary_timeline(context: BackupContext) -> int:
     """Return the timeline of the running primary, or 0 if there is none or Patroni is unreachable."""
     try:
-        members = contexts.query_patroni_cluster(context).members
+        leader = contexts.find_healthy_leader(contexts.query_patroni_cluster(context))
     except OperationError:
         return 0
-    return next((member.timeline or 0 for member in members if member.is_leader and member.is_healthy), 0)
+    return (leader.timeline or 0) if leader else 0
 
 
 def plan_restore(
     context: BackupContext, contents: catalog.BackupCatalog, request: recovery.RecoveryRequest, pending: int = 0
 ) -> recovery.RecoveryPlan:
-    """Plan a restore on this host, with the running primary as evidence. pending is as in recovery.Member. Raises OperationError."""
+    """Plan a restore on this host, with the running primary as evidence. pending is as in MemberWalPosition. Raises OperationError."""
     timeline, system = query_primary_timeline(context), next(iter(contents.current.values()), 0)
     members = (
         [recovery.MemberWalPosition("the primary", system, timeline, primary=True, pending=pending)] if timeline else []

@@ -12,7 +12,8 @@ import re
 import shutil
 import time
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from typing import Any
 
 from ...errors import OperationError
 from ...host.files.content import replace_file
@@ -25,6 +26,7 @@ from ...postgresql.client import SqlClient
 from ...postgresql.libraries import format_required_preload_libraries
 from ..scheduling.context import BackupContext
 from ..storage import service_user
+from ..storage.verification import DrillCheck
 
 USER = "postgres"
 PGBACKREST_CONFIG = "/etc/pgbackrest.conf"
@@ -33,6 +35,14 @@ STOP_SECONDS = 60
 _HOST_OPTIONS = re.compile(
     r"^(tls-server-|pg\d|lock-path|log-path|log-level-file|spool-path|archive-async|backup-standby)"
 )
+# Recovery fails if these settings are lower than on the server that wrote the WAL. The values are their names in pg_controldata.
+_RECORDED_LIMITS = {
+    "max_connections": "max_connections",
+    "max_worker_processes": "max_worker_processes",
+    "max_wal_senders": "max_wal_senders",
+    "max_prepared_transactions": "max_prepared_xacts",
+    "max_locks_per_transaction": "max_locks_per_xact",
+}
 _SETTINGS = """
 listen_addresses = ''
 unix_socket_directories = '{directory}'
@@ -43,11 +53,7 @@ ssl = off
 archive_mode = off
 hot_standby = off
 shared_buffers = 128MB
-max_connections = {max_connections}
-max_worker_processes = {max_worker_processes}
-max_wal_senders = {max_wal_senders}
-max_prepared_transactions = {max_prepared_transactions}
-max_locks_per_transaction = {max_locks_per_transaction}
+{limits}
 logging_collector = off
 log_destination = stderr
 shared_preload_libraries = '{libraries}'
@@ -56,19 +62,26 @@ shared_preload_libraries = '{libraries}'
 
 @dataclass(frozen=True)
 class TemporaryInstance:
-    """A running instance. `directory` contains its socket, data and log."""
+    """An instance whose `directory` contains its socket, data and log. restore_seconds is how long its restore and recovery took."""
 
     directory: str
-    data_dir: str
     port: int
     bin_dir: str
-    restore_seconds: float
-    start_seconds: float
+    restore_seconds: float = 0.0
+
+    @property
+    def data_dir(self) -> str:
+        """The data directory."""
+        return os.path.join(self.directory, "data")
 
     @property
     def client(self) -> SqlClient:
         """The superuser's client. The directory's permissions decide who may connect."""
         return SqlClient(self.directory, self.port, USER, connect_timeout=60, timeout=600)
+
+    def run_program(self, name: str, *arguments: str, **options: Any) -> str:
+        """Run a PostgreSQL program as postgres and return its output. options are passed to run_program. Raises OperationError."""
+        return run_program([f"{self.bin_dir}/{name}", *arguments], user=USER, **options)
 
 
 def render_pgbackrest_config(text: str, stanza: str, data_dir: str, directory: str) -> str:
@@ -111,20 +124,19 @@ def restore_instance(
     """
     directory = os.path.join(parent, f"holdfast-instance-{port}")
     bin_dir = context.require_config_section("postgresql")["bin_dir"]
-    data_dir = os.path.join(directory, "data")
+    instance = TemporaryInstance(directory, port, bin_dir)
     # Clean up any instance left behind by an interrupted run.
     remove_instance(directory, bin_dir)
     service_user.create_temp_server_dir(directory, USER)
     with run_as_user(USER):
-        os.mkdir(data_dir, 0o700)
+        os.mkdir(instance.data_dir, 0o700)
     try:
         begun = time.monotonic()
-        _restore_files(context, arguments, directory, data_dir)
-        done = time.monotonic()
-        _write_server_config(directory, data_dir, bin_dir, port)
-        _start_server(directory, data_dir, bin_dir, timeout)
-        _await_recovery(TemporaryInstance(directory, data_dir, port, bin_dir, 0.0, 0.0), timeout)
-        yield TemporaryInstance(directory, data_dir, port, bin_dir, done - begun, time.monotonic() - done)
+        _restore_files(context, arguments, directory, instance.data_dir)
+        _write_server_config(instance)
+        _start_server(instance, timeout)
+        _await_recovery(instance, timeout)
+        yield replace(instance, restore_seconds=time.monotonic() - begun)
     finally:
         remove_instance(directory, bin_dir)
 
@@ -157,40 +169,27 @@ def _write_file_as_postgres(path: str, text: str) -> None:
         replace_file(path, text, mode=0o600)
 
 
-def _write_server_config(directory: str, data_dir: str, bin_dir: str, port: int) -> None:
-    # Recovery fails if these settings are lower than on the server that wrote the WAL.
-    reported = run_program([f"{bin_dir}/pg_controldata", data_dir], user=USER)
+def _write_server_config(instance: TemporaryInstance) -> None:
+    directory, reported = instance.directory, instance.run_program("pg_controldata", instance.data_dir)
     control = dict(line.split(":", 1) for line in reported.splitlines() if ":" in line)
-    values = {
-        name: control[f"{name} setting"].strip()
-        for name in (
-            "max_connections",
-            "max_worker_processes",
-            "max_wal_senders",
-            "max_locks_per_xact",
-            "max_prepared_xacts",
-        )
-    }
-    values["max_locks_per_transaction"] = values.pop("max_locks_per_xact")
-    values["max_prepared_transactions"] = values.pop("max_prepared_xacts")
-    values["libraries"] = format_required_preload_libraries(bin_dir)
-    _write_file_as_postgres(
-        f"{directory}/postgresql.conf",
-        _SETTINGS.format(directory=directory, port=port, **values),
-    )
+    limits = "\n".join(f"{name} = {control[f'{key} setting'].strip()}" for name, key in _RECORDED_LIMITS.items())
+    libraries = format_required_preload_libraries(instance.bin_dir)
+    text = _SETTINGS.format(directory=directory, port=instance.port, limits=limits, libraries=libraries)
+    _write_file_as_postgres(f"{directory}/postgresql.conf", text)
     _write_file_as_postgres(f"{directory}/pg_hba.conf", "local all postgres trust\n")
     _write_file_as_postgres(f"{directory}/pg_ident.conf", "")
 
 
-def _start_server(directory: str, data_dir: str, bin_dir: str, timeout: float) -> None:
+def _start_server(instance: TemporaryInstance, timeout: float) -> None:
     """Start the server. Raises OperationError with the end of its log."""
+    directory, data_dir = instance.directory, instance.data_dir
     options = f"-c config_file={directory}/postgresql.conf -c data_directory={data_dir}"
     # Only the command line overrides the backup's postgresql.auto.conf. A subscription would consume the cluster's changes.
     options += " -c listen_addresses= -c max_logical_replication_workers=0 -c synchronous_standby_names="
     options += " -c cron.launch_active_jobs=off -c timescaledb.max_background_workers=0"
-    command = [f"{bin_dir}/pg_ctl", f"--pgdata={data_dir}", f"--log={directory}/log", "-o", options, "--wait"]
+    arguments = [f"--pgdata={data_dir}", f"--log={directory}/log", "-o", options, "--wait"]
     try:
-        run_program([*command, f"--timeout={timeout:.0f}", "start"], user=USER, seconds=timeout + STOP_SECONDS)
+        instance.run_program("pg_ctl", *arguments, f"--timeout={timeout:.0f}", "start", seconds=timeout + STOP_SECONDS)
     except OperationError as error:
         raise OperationError(
             f"The restored server did not start within {timeout:.0f} s: {_read_log_tail(directory)}"
@@ -206,19 +205,13 @@ def _await_recovery(instance: TemporaryInstance, timeout: float) -> None:
             problem = "still in recovery"
         except OperationError as error:
             problem = str(error)
-        if not _is_running(instance):
-            raise OperationError(f"The restored server exited: {_read_log_tail(instance.directory)}")
+        try:
+            instance.run_program("pg_ctl", f"--pgdata={instance.data_dir}", "status", seconds=10)
+        except OperationError as error:
+            raise OperationError(f"The restored server exited: {_read_log_tail(instance.directory)}") from error
     raise OperationError(
         f"Recovery did not finish within {timeout:.0f} s ({problem}): {_read_log_tail(instance.directory)}"
     )
-
-
-def _is_running(instance: TemporaryInstance) -> bool:
-    try:
-        run_program([f"{instance.bin_dir}/pg_ctl", f"--pgdata={instance.data_dir}", "status"], user=USER, seconds=10)
-    except OperationError:
-        return False
-    return True
 
 
 def _read_log_tail(directory: str) -> str:
@@ -241,13 +234,11 @@ def remove_instance(directory: str, bin_dir: str, user: str = USER) -> None:
         shutil.rmtree(directory)
 
 
-def run_check_queries(instance: TemporaryInstance, queries: Sequence[Mapping[str, str]]) -> list[tuple[str, bool, str]]:
-    """Run queries that must each return true, and return (name, passed, detail) for each."""
-    results = []
-    for probe in queries:
-        try:
-            answer = unprivileged.query_read_only(instance.client, probe["query"], probe.get("database", "postgres"))
-            results.append((probe.get("name", probe["query"]), answer == "t", answer[:200]))
-        except OperationError as error:
-            results.append((probe.get("name", probe["query"]), False, str(error)[:400]))
-    return results
+def run_probe_query(instance: TemporaryInstance, probe: Mapping[str, str]) -> DrillCheck:
+    """Run a query that must return true."""
+    name = f"probe {probe.get('name', probe['query'])}"
+    try:
+        answer = unprivileged.query_read_only(instance.client, probe["query"], probe.get("database", "postgres"))
+    except OperationError as error:
+        return DrillCheck(name, False, str(error)[:400])
+    return DrillCheck(name, answer == "t", answer[:200])

@@ -125,12 +125,17 @@ def query_patroni_cluster(context: BackupContext) -> PatroniCluster:
     raise OperationError(f"No Patroni member is reachable: {'; '.join(errors)}")
 
 
+def find_healthy_leader(cluster: PatroniCluster) -> PatroniMember | None:
+    """Return the leader, unless it is missing or unhealthy."""
+    return next((member for member in cluster.members if member.is_leader and member.is_healthy), None)
+
+
 def wait_for_leader(context: BackupContext, seconds: float) -> PatroniCluster:
     """Wait for a healthy leader and return the cluster. Raises OperationError on timeout."""
     for _attempt in poll(seconds, 1):
         try:
             cluster = query_patroni_cluster(context)
-            if any(member.is_leader and member.is_healthy for member in cluster.members):
+            if find_healthy_leader(cluster):
                 return cluster
             problem = "The cluster has no healthy leader"
         except OperationError as error:
