@@ -92,6 +92,7 @@ missing:
 """
 
 from collections.abc import Sequence
+from functools import partial
 
 from ansible.module_utils.basic import AnsibleModule
 
@@ -123,12 +124,12 @@ def run_with_lock_retry(module: AnsibleModule, command: str, *, wait: bool = Tru
     return code, out, err
 
 
-def read_stanza_info(module: AnsibleModule) -> Stanza:
-    """Return the stanza information, or fail the module if pgBackRest fails. Raises OperationError."""
-    code, out, err = run_pgbackrest(module, "--log-level-console=off", "--output=json", "info")
+def query_repositories(module: AnsibleModule, arguments: Sequence[str]) -> str:
+    """Return the output of a pgBackRest command that reads the repositories. Raises OperationError."""
+    code, out, err = run_pgbackrest(module, *arguments)
     if code:
-        module.fail_json(msg=f"pgBackRest cannot read its repositories: {err.strip() or out.strip()}")
-    return parse_pgbackrest_info(out, module.params["stanza"])
+        raise OperationError(f"pgBackRest cannot read its repositories: {err.strip() or out.strip()}")
+    return out
 
 
 def is_replica(module: AnsibleModule) -> bool:
@@ -143,13 +144,7 @@ def is_replica(module: AnsibleModule) -> bool:
 
 def reject_shared_repository(module: AnsibleModule) -> None:
     """Fail the module if another cluster's primary is using a repository."""
-
-    def run(arguments: Sequence[str]) -> str:
-        code, out, err = run_pgbackrest(module, *arguments)
-        if code:
-            raise OperationError(f"pgBackRest cannot read its repositories: {err.strip() or out.strip()}")
-        return out
-
+    run = partial(query_repositories, module)
     try:
         heartbeat.require_no_other_primary(
             run, *(module.params[name] for name in ("stanza", "repositories", "addresses"))
@@ -203,7 +198,8 @@ def main() -> None:
     if module.params["primary_only"] and is_replica(module):
         module.exit_json(changed=False, actions=[], missing=[])
     try:
-        before = read_stanza_info(module)
+        info = query_repositories(module, ["--log-level-console=off", "--output=json", "info"])
+        before = parse_pgbackrest_info(info, module.params["stanza"])
     except OperationError as error:
         module.fail_json(msg=str(error))
     if before.repository_errors:

@@ -94,7 +94,7 @@ def _read_wal_archives(run: CommandRunner, stanza: Stanza, number: int) -> dict[
     options, root = [f"--repo={number}", "--log-level-console=error"], f"archive/{stanza.name}"
     listing = json.loads(run([*options, "--recurse", "--output=json", "repo-ls", root]))
     # A system identifier has several directories if the stanza was upgraded away from it and back.
-    systems = {archive.directory: archive.system_identifier for archive in stanza.archives}
+    systems = stanza.archive_directories
     files: dict[int, dict[str, float]] = {system: {} for system in systems.values()}
     paths: dict[int, dict[int, str]] = defaultdict(dict)
     for path, entry in listing.items():

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
@@ -40,22 +41,14 @@ class Backup:
 
 
 @dataclass(frozen=True)
-class WalArchiveDirectory:
-    """The WAL of one system identifier in one repository. directory, such as 17-1, is below archive/STANZA."""
-
-    repository: int
-    system_identifier: int
-    directory: str
-
-
-@dataclass(frozen=True)
 class Stanza:
     """A stanza across all repositories. statuses maps repository numbers to pgBackRest's status code and message."""
 
     name: str
     statuses: dict[int, tuple[int, str]]
     backups: tuple[Backup, ...]
-    archives: tuple[WalArchiveDirectory, ...]
+    # The system identifier of each directory below archive/STANZA, such as 17-1. Meaningful only if one repository was read.
+    archive_directories: Mapping[str, int]
     # The system identifier whose WAL and backups the stanza accepts now.
     current: int = 0
     # The major version of each system identifier.
@@ -92,14 +85,10 @@ def parse_pgbackrest_info(text: str, name: str) -> Stanza:
                 item["key"]: (item["status"]["code"], item["status"]["message"]) for item in entry.get("repo", [])
             },
             backups=tuple(_parse_backup(item, identities) for item in entry.get("backup", [])),
-            archives=tuple(
-                WalArchiveDirectory(
-                    repository=item["database"]["repo-key"],
-                    system_identifier=identities.get((item["database"]["repo-key"], item["database"]["id"]), 0),
-                    directory=item["id"],
-                )
+            archive_directories={
+                item["id"]: identities.get((item["database"]["repo-key"], item["database"]["id"]), 0)
                 for item in entry.get("archive", [])
-            ),
+            },
             current=identities[max(identities)] if identities else 0,
             systems={int(item["system-id"]): item["version"] for item in entry.get("db", [])},
         )
@@ -133,16 +122,12 @@ def _parse_backup(item: dict, identities: dict[tuple[int, int], int]) -> Backup:
 
 def parse_lsn(text: str) -> int:
     """Convert an LSN such as 0/3000028 to a byte offset. Raises ValueError."""
-    high, slash, low = text.partition("/")
-    if not slash or not 1 <= len(high) <= 8 or not 1 <= len(low) <= 8:
+    match = re.fullmatch("([0-9a-fA-F]{1,8})/([0-9a-fA-F]{1,8})", text)
+    if not match:
         raise ValueError(
             f"{text!r} is not an LSN. Expected two hexadecimal numbers separated by a slash, such as 0/3000028"
         )
-    if not all(character in "0123456789abcdefABCDEF" for character in high + low):
-        raise ValueError(
-            f"{text!r} is not an LSN. Expected two hexadecimal numbers separated by a slash, such as 0/3000028"
-        )
-    return (int(high, 16) << 32) + int(low, 16)
+    return (int(match[1], 16) << 32) + int(match[2], 16)
 
 
 def format_lsn(position: int) -> str:

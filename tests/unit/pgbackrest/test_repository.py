@@ -45,7 +45,7 @@ def test_info_output_is_parsed():
     ]
     assert stanza.backups[0].system_identifier == SYSTEM
     assert (stanza.uninitialized_repositories, stanza.repository_errors) == ([], {})
-    assert stanza.archives[0].directory == "17-1"
+    assert list(stanza.archive_directories) == ["17-1"]
 
 
 def test_missing_stanza_is_distinguished_from_a_wrong_passphrase():
