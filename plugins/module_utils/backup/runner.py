@@ -8,7 +8,7 @@ import json
 import os
 import signal
 import sys
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Mapping
 from typing import Any
 
 from ..errors import OperationError
@@ -18,18 +18,18 @@ from .reporting import collector
 from .scheduling import context as contexts
 from .scheduling.context import BackupContext, JobResult
 from .scheduling.jobs import BackupJob
-from .storage import clock, offsite, service_user, store
+from .storage import backup_catalog, clock, offsite, retention, service_user, store
 from .storage import manifest as manifests
 
 # The implementation of each job kind. Implementations raise OperationError on failure.
 Engines = Mapping[str, Callable[[BackupContext, BackupJob], JobResult]]
 # Exclusive locks by job kind. Drills also hold a shared store lock so that nothing is deleted while they read.
 EXCLUSIVE_LOCKS = {
-    "pgbackrest": ["postgresql"],
-    "logical": ["logical"],
-    "valkey": ["valkey"],
-    "events": ["events"],
-    "drill": ["drill"],
+    "pgbackrest": "postgresql",
+    "logical": "logical",
+    "valkey": "valkey",
+    "events": "events",
+    "drill": "drill",
 }
 STORE_LOCK = "store"
 # File read by the host's metrics collector, in addition to the *.json job results.
@@ -44,18 +44,20 @@ def run_job(context: BackupContext, job: BackupJob, engines: Engines, force: boo
     Raises OperationError.
     """
     try:
-        with _record_job_state(context, job) as outcome:
+        started = _record_job_start(context, job)
+        try:
             reason = "" if force else _find_skip_reason(context, job)
-            if reason:
-                outcome["result"] = JobResult(reason, {}, skipped=True)
-            else:
-                # Reports the elapsed time for engines that publish no progress.
-                with ProgressFile(f"Job {job.name}"):
-                    outcome["result"] = _run_job_with_locks(context, job, engines)
+            result = JobResult(reason, {}, skipped=True) if reason else _run_job_with_locks(context, job, engines)
+        except BaseException as error:
+            message = str(error) if isinstance(error, OperationError) else f"{type(error).__name__}: {error}"
+            _record_job_end(context, started, "failed", message=message)
+            raise
+        state = "skipped" if result.skipped else "done"
+        _record_job_end(context, started, state, message=result.message, labels=result.labels, bytes=result.bytes)
+        return result
     finally:
         # Update the metrics immediately, even after a failure.
         _refresh_metrics(context, job)
-    return outcome["result"]
 
 
 def _find_skip_reason(context: BackupContext, job: BackupJob) -> str:
@@ -71,26 +73,22 @@ def _find_skip_reason(context: BackupContext, job: BackupJob) -> str:
 
 def _run_job_with_locks(context: BackupContext, job: BackupJob, engines: Engines) -> JobResult:
     holder = f"job {job.name}"
-    with contextlib.ExitStack() as held:
-        for resource in EXCLUSIVE_LOCKS.get(job.kind, []):
-            held.enter_context(contexts.hold_host_lock(resource, job.wait, holder))
+    known = {"prune": prune_backups, "upload": offsite.run_upload_job, "metrics": _write_metrics, **engines}
+    # The progress file reports the elapsed time for engines that publish no progress.
+    with ProgressFile(f"Job {job.name}"), contextlib.ExitStack() as held:
+        if job.kind in EXCLUSIVE_LOCKS:
+            held.enter_context(contexts.hold_host_lock(EXCLUSIVE_LOCKS[job.kind], job.wait, holder))
         if job.kind in READS_STORE:
             held.enter_context(contexts.hold_host_lock(STORE_LOCK, job.wait, holder, shared=True))
-        return _select_job_handler(job, engines)(context, job)
+        if job.kind not in known:
+            raise OperationError(
+                f"Job kind {job.kind} is not supported on this host. Supported kinds: {', '.join(sorted(known))}. Run site.yml"
+            )
+        return known[job.kind](context, job)
 
 
-def _select_job_handler(job: BackupJob, engines: Engines) -> Callable[[BackupContext, BackupJob], JobResult]:
-    known = {"prune": prune_backups, "upload": offsite.run_upload_job, "metrics": _write_metrics, **engines}
-    if job.kind not in known:
-        raise OperationError(
-            f"Job kind {job.kind} is not supported on this host. Supported kinds: {', '.join(sorted(known))}. Run site.yml"
-        )
-    return known[job.kind]
-
-
-@contextlib.contextmanager
-def _record_job_state(context: BackupContext, job: BackupJob) -> Iterator[dict[str, JobResult]]:
-    """Record the start and the outcome of a job in its state file."""
+def _record_job_start(context: BackupContext, job: BackupJob) -> dict[str, Any]:
+    """Mark a job as running in its state file, and return the fields that its outcome will keep."""
     last = collector.select_finished_result(collector.read_last_job_result(context, job.name)) or {}
     started: dict[str, Any] = {
         "job": job.name,
@@ -106,25 +104,12 @@ def _record_job_state(context: BackupContext, job: BackupJob) -> Iterator[dict[s
     if last and not last.get("ok") and job.kind != "metrics":
         running["previous"] = last
     contexts.write_job_state(context, job.name, running)
-    outcome: dict[str, JobResult] = {}
-    try:
-        yield outcome
-    except BaseException as error:
-        known = isinstance(error, OperationError)
-        message = str(error) if known else f"{type(error).__name__}: {error}"
-        ended = {"state": "failed", "ok": False, "end": clock.format_current_time(), "message": message}
-        contexts.write_job_state(context, job.name, {**started, **ended})
-        raise
-    result = outcome["result"]
-    ended = {
-        "state": "skipped" if result.skipped else "done",
-        "ok": True,
-        "end": clock.format_current_time(),
-        "message": result.message,
-        "labels": {engine: list(labels) for engine, labels in result.labels.items()},
-        "bytes": result.bytes,
-    }
-    contexts.write_job_state(context, job.name, {**started, **ended})
+    return started
+
+
+def _record_job_end(context: BackupContext, started: Mapping[str, Any], state: str, **details: object) -> None:
+    ended = {"state": state, "ok": state != "failed", "end": clock.format_current_time()}
+    contexts.write_job_state(context, started["job"], {**started, **ended, **details})
 
 
 def choose_job_host_role(context: BackupContext) -> str:
@@ -201,7 +186,7 @@ def prune_backups(context: BackupContext, job: BackupJob) -> JobResult:
             contexts.hold_host_lock(STORE_LOCK, job.wait, f"job {job.name}"),
         ):
             store.remove_partial_backups(context.backup_dir, engine)
-            for label, reason in list_expired_local_backups(context, engine):
+            for label, reason in _find_expired_backups(context, engine).items():
                 backup = store.inspect_backup(context.backup_dir, engine, label)
                 store.remove_backup(context.backup_dir, engine, label, reason, clock.format_current_time())
                 deleted.setdefault(engine, []).append(label)
@@ -213,25 +198,29 @@ def prune_backups(context: BackupContext, job: BackupJob) -> JobResult:
     return JobResult(f"{sum(map(len, deleted.values()))} deleted", deleted, size)
 
 
-def list_expired_local_backups(context: BackupContext, engine: str) -> list[tuple[str, str]]:
-    """Return (label, reason) for each expired local backup."""
-    return [(item.label, item.reason) for item in collector.plan_local_retention(context, engine) if not item.keep]
-
-
-def list_expired_offsite_copies(
-    context: BackupContext, target: offsite.OffsiteTarget, engine: str
-) -> list[tuple[str, str]]:
-    """Return (label, reason) for each expired copy in an off-site target."""
-    rule = offsite.parse_retention_rule(context, target.name, engine)
+def _find_expired_backups(
+    context: BackupContext, engine: str, target: offsite.OffsiteTarget | None = None
+) -> dict[str, str]:
+    """Return the reason for deleting each expired local backup, or each expired copy in a target, by label."""
+    if target:
+        rule = target.parse_retention_rule(engine)
+    else:
+        entry = (context.config.get("retention") or {}).get(engine)
+        rule = retention.parse_rule(entry, f"backup_retention: {engine}") if entry else None
     if rule is None:
-        return []
-    plan = collector.plan_retention(target.list_backups(engine), target.name, context, rule)
-    return [(item.label, item.reason) for item in plan if not item.keep]
+        return {}
+    backups = target.list_backups(engine) if target else store.list_backups(context.backup_dir, engine)
+    # Another cluster's backups must neither expire nor displace this cluster's.
+    own = (backup for backup in backups if not backup.manifest or backup.manifest.cluster == context.cluster)
+    entries = [collector.build_catalog_entry(backup, target.name if target else collector.LOCAL) for backup in own]
+    verifications, _faults = store.read_verifications(context.backup_dir)
+    entries = backup_catalog.attach_verifications(entries, verifications)
+    return retention.find_expired_backups(entries, rule, clock.get_utc_time().timestamp())
 
 
 def _prune_offsite_target(context: BackupContext, target: offsite.OffsiteTarget, engine: str) -> list[str]:
     labels = []
-    for label, reason in list_expired_offsite_copies(context, target, engine):
+    for label, reason in _find_expired_backups(context, engine, target).items():
         event = {
             "time": clock.format_current_time(),
             "engine": engine,
@@ -248,16 +237,11 @@ def _prune_offsite_target(context: BackupContext, target: offsite.OffsiteTarget,
 
 def preview_prune(context: BackupContext, job: BackupJob) -> dict[str, list[dict[str, str]]]:
     """Return the backups that prune would delete, without deleting them."""
-    result: dict[str, list[dict[str, str]]] = {}
-    for engine in job.options.get("engines") or list(manifests.ENGINES):
-        expired = [
-            {"label": label, "repository": collector.LOCAL, "reason": reason}
-            for label, reason in list_expired_local_backups(context, engine)
+    return {
+        engine: [
+            {"label": label, "repository": target.name if target else collector.LOCAL, "reason": reason}
+            for target in (None, *offsite.load_targets(context))
+            for label, reason in _find_expired_backups(context, engine, target).items()
         ]
-        for target in offsite.load_targets(context):
-            expired += [
-                {"label": label, "repository": target.name, "reason": reason}
-                for label, reason in list_expired_offsite_copies(context, target, engine)
-            ]
-        result[engine] = expired
-    return result
+        for engine in job.options.get("engines") or manifests.ENGINES
+    }

@@ -7,21 +7,20 @@ import datetime
 import json
 import os
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
 from ...errors import OperationError
-from ...health import Finding, finding_to_dict
+from ...health import Finding
 from ...host.polling import sleep
 from ...host.progress.command import run_program
 from ...pgbackrest import recovery
-from ...pgbackrest.repository import Stanza
 from ..physical import physical_backup, recoverability
 from ..scheduling import context as contexts
 from ..scheduling.context import BackupContext
 from ..scheduling.jobs import PREFIX
-from ..storage import backup_catalog, clock, offsite, retention, store
+from ..storage import backup_catalog, clock, offsite, store
 from ..storage import manifest as manifests
 from ..storage.backup_catalog import BackupAgeLimits, CatalogEntry
 from ..storage.verification import VerificationRecord
@@ -59,7 +58,8 @@ def collect_catalog(context: BackupContext, deep: bool = False) -> CatalogSnapsh
         verifications, faults = store.read_verifications(context.backup_dir)
         for target in offsite.load_targets(context):
             try:
-                entries += _list_offsite_backups(target)
+                copies = [copy for engine in manifests.ENGINES for copy in target.list_backups(engine)]
+                entries += [build_catalog_entry(copy, target.name) for copy in copies]
                 repositories[target.name] = ""
             except OperationError as error:
                 repositories[target.name] = str(error)
@@ -83,12 +83,10 @@ def collect_physical_backups(context: BackupContext) -> CatalogSnapshot:
 def _read_pgbackrest_catalog(context: BackupContext) -> CatalogSnapshot:
     own, timeline = physical_backup.list_host_repositories(context), physical_backup.query_primary_timeline(context)
     catalog = physical_backup.read_catalog(context)
-    entries = backup_catalog.build_pgbackrest_entries(
-        Stanza(context.require_config_section("pgbackrest")["stanza"], {}, catalog.backups, ()),
-        {item["number"]: item["name"] for item in own},
-        {item["number"]: item["path"] for item in own},
-        {item["number"]: item["retention_days"] for item in own if item.get("retention_days")},
-    )
+    stanza = context.require_config_section("pgbackrest")["stanza"]
+    entries = [
+        entry for item in own for entry in backup_catalog.build_pgbackrest_entries(stanza, catalog.backups, item)
+    ]
     problems = [
         problem
         for item in own
@@ -106,17 +104,9 @@ def _read_pgbackrest_catalog(context: BackupContext) -> CatalogSnapshot:
 def _list_local_backups(context: BackupContext, deep: bool) -> list[CatalogEntry]:
     rules = context.config.get("retention") or {}
     return [
-        _build_catalog_entry(backup, LOCAL, _get_retention_days(rules.get(engine)))
+        build_catalog_entry(backup, LOCAL, _get_retention_days(rules.get(engine)))
         for engine in manifests.ENGINES
         for backup in store.list_backups(context.backup_dir, engine, deep)
-    ]
-
-
-def _list_offsite_backups(target: offsite.OffsiteTarget) -> list[CatalogEntry]:
-    return [
-        _build_catalog_entry(backup, target.name, 0)
-        for engine in manifests.ENGINES
-        for backup in target.list_backups(engine)
     ]
 
 
@@ -124,40 +114,14 @@ def _get_retention_days(rule: Mapping[str, int] | None) -> int:
     return rule["days"] if rule and set(rule) == {"days"} else 0
 
 
-def _build_catalog_entry(backup: store.StoredBackup, repository: str, days: int) -> CatalogEntry:
+def build_catalog_entry(backup: store.StoredBackup, repository: str, days: int = 0) -> CatalogEntry:
+    """Return the entry for a file-based backup, even if its manifest is unusable. days is as in build_manifest_entry."""
     if backup.manifest is None:
-        moment = manifests.parse_timestamp(
-            re.sub(r"^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z.*$", r"\1-\2-\3T\4:\5:\6Z", backup.label)
-        )
-        return backup_catalog.build_invalid_entry(
-            backup.engine, backup.label, repository, backup.path, moment=moment, problem="; ".join(backup.problems)
-        )
+        moment, problem = manifests.parse_timestamp(backup.label.partition("-")[0]), "; ".join(backup.problems)
+        location = (backup.label, repository, backup.path)
+        return CatalogEntry(backup.engine, "unknown", *location, moment, moment, 0, good=False, problem=problem)
     return backup_catalog.build_manifest_entry(
         backup.manifest, repository, backup.path, sha256=backup.sha256, problems=backup.problems, days=days
-    )
-
-
-def plan_local_retention(context: BackupContext, engine: str) -> list[retention.RetentionDecision]:
-    """Return the retention decisions for an engine's local backups. Raises OperationError if the rule is invalid."""
-    entry = (context.config.get("retention") or {}).get(engine)
-    if not entry:
-        return []
-    rule = retention.parse_rule(entry, f"backup_retention: {engine}")
-    return plan_retention(store.list_backups(context.backup_dir, engine), LOCAL, context, rule)
-
-
-def plan_retention(
-    backups: Sequence[store.StoredBackup], repository: str, context: BackupContext, rule: retention.RetentionRule
-) -> list[retention.RetentionDecision]:
-    """Return the retention decisions for this cluster's backups in a repository, taking drill results into account."""
-    # Another cluster's backups must neither expire nor displace this cluster's.
-    own = (backup for backup in backups if not backup.manifest or backup.manifest.cluster == context.cluster)
-    entries = [_build_catalog_entry(backup, repository, 0) for backup in own]
-    verifications, _faults = store.read_verifications(context.backup_dir)
-    return retention.apply_rule(
-        backup_catalog.to_retention_items(backup_catalog.attach_verifications(entries, verifications)),
-        rule,
-        clock.get_utc_time().timestamp(),
     )
 
 
@@ -169,9 +133,9 @@ def parse_backup_age_limits(context: BackupContext) -> dict[str, BackupAgeLimits
     }
 
 
-def list_job_statuses(context: BackupContext, path: str = contexts.JOBS) -> list[dict[str, Any]]:
+def list_job_statuses(context: BackupContext) -> list[dict[str, Any]]:
     """Return every declared job with its last result and its next run, as plain data. Raises OperationError."""
-    declared = read_declared_jobs(path)
+    declared = read_declared_jobs()
     timers = query_next_run_times() if declared else {}
     return [
         {
@@ -239,7 +203,7 @@ def read_last_job_result(context: BackupContext, name: str) -> dict[str, Any] | 
         return None
     except (OSError, ValueError) as error:
         return {"state": "unreadable", "ok": False, "message": str(error)}
-    if state.get("state") == "running" and not _is_process_alive(state):
+    if state.get("state") == "running" and read_process_identity(state.get("pid", 0)) != state.get("process_start", ""):
         state.pop("previous", None)
         return {**state, "state": "interrupted", "end": state.get("start"), "message": "the job was interrupted"}
     return state
@@ -248,10 +212,6 @@ def read_last_job_result(context: BackupContext, name: str) -> dict[str, Any] | 
 def select_finished_result(last: Mapping[str, Any] | None) -> Mapping[str, Any] | None:
     """Return a job's last result if that run has ended. While it is in progress, return the failure that preceded it, if any."""
     return last.get("previous") if last and last.get("state") == "running" else last
-
-
-def _is_process_alive(state: Mapping[str, Any]) -> bool:
-    return read_process_identity(state.get("pid", 0)) == state.get("process_start", "")
 
 
 def read_process_identity(pid: int) -> str:
@@ -269,54 +229,37 @@ def check_backup_health(
     context: BackupContext, snapshot: CatalogSnapshot, job_statuses: Sequence[Mapping[str, Any]]
 ) -> list[Finding]:
     """Return the findings for this host's backups, repositories and jobs."""
-    moment = clock.get_utc_time().timestamp()
+    moment, limits = clock.get_utc_time().timestamp(), parse_backup_age_limits(context)
     since = min((job["since"] for job in job_statuses), default=moment)
     result = [
-        _downgrade_new_job_finding(finding, parse_backup_age_limits(context), moment - since)
-        for finding in backup_catalog.check_backups_per_engine(
-            snapshot.entries, parse_backup_age_limits(context), moment
-        )
+        _downgrade_new_job_finding(finding, limits, moment - since)
+        for finding in backup_catalog.check_backups_per_engine(snapshot.entries, limits, moment)
     ]
-    for name, problem in sorted(snapshot.repositories.items()):
-        if problem:
-            result.append(
-                Finding(
-                    "backup_repository_unreachable",
-                    "critical",
-                    name,
-                    " ".join(problem.split())[:400],
-                    "a readable repository",
-                    "Check that the repository is reachable and that its credentials and passphrase are correct.",
-                )
-            )
-    for fault in snapshot.verification_errors:
-        result.append(
-            Finding(
-                "backup_verification_unreadable",
-                "warning",
-                fault,
-                "an unreadable drill result",
-                "valid JSON",
-                "Run restore_drill.yml.",
-            )
-        )
     running = any(
         job.get("kind") == "pgbackrest" and (job["last"] or {}).get("state") == "running" for job in job_statuses
     )
-    for finding in snapshot.problems:
-        pending = running and finding.rule == "backup_missing"
-        result.append(
-            replace(finding, severity="warning", remedy="Wait for the running backup to finish.")
-            if pending
-            else finding
-        )
+    result += _check_repositories(snapshot, is_backup_running=running)
     for job in job_statuses:
         result += _check_job_health(job, moment)
         if job.get("kind") == "logical":
-            result += _check_failing_dump_jobs(
-                job, parse_backup_age_limits(context).get("logical", BackupAgeLimits()).valid, moment
-            )
+            result += _check_failing_dump_jobs(job, limits.get("logical", BackupAgeLimits()).valid, moment)
     return result
+
+
+def _check_repositories(snapshot: CatalogSnapshot, *, is_backup_running: bool) -> Iterator[Finding]:
+    for name, problem in sorted(snapshot.repositories.items()):
+        if problem:
+            actual = " ".join(problem.split())[:400]
+            remedy = "Check that the repository is reachable and that its credentials and passphrase are correct."
+            yield Finding("backup_repository_unreachable", "critical", name, actual, "a readable repository", remedy)
+    for fault in snapshot.verification_errors:
+        actual, remedy = "an unreadable drill result", "Run restore_drill.yml."
+        yield Finding("backup_verification_unreadable", "warning", fault, actual, "valid JSON", remedy)
+    for finding in snapshot.problems:
+        if is_backup_running and finding.rule == "backup_missing":
+            yield replace(finding, severity="warning", remedy="Wait for the running backup to finish.")
+        else:
+            yield finding
 
 
 def _check_failing_dump_jobs(job: Mapping[str, Any], limit: float, moment: float) -> list[Finding]:
@@ -339,46 +282,22 @@ def _downgrade_new_job_finding(finding: Finding, wanted: Mapping[str, BackupAgeL
     """Downgrade a finding to info if the schedule was created too recently to be overdue."""
     limit = wanted[finding.where]
     allowed = {"backup_overdue": limit.valid, "backup_unverified": limit.verified}.get(finding.rule, 0)
-    if span >= allowed:
-        return finding
-    return Finding(**{**finding_to_dict(finding), "severity": "info"})
+    return finding if span >= allowed else replace(finding, severity="info")
 
 
-def _check_job_health(job: Mapping[str, Any], moment: float) -> list[Finding]:
-    last = job["last"]
+def _check_job_health(job: Mapping[str, Any], moment: float) -> Iterator[Finding]:
+    name, last, due = job["name"], job["last"], job.get("due")
+    start = f"`systemctl start {PREFIX}{name}.service`"
     if not job["scheduled"]:
-        return [
-            Finding(
-                "backup_job_off", "critical", job["name"], "the timer is not active", "an active timer", "Run site.yml."
-            )
-        ]
-    due = job.get("due")
-    if not last and due is not None and moment > due + LATE_SECONDS:
+        yield Finding("backup_job_off", "critical", name, "the timer is not active", "an active timer", "Run site.yml.")
+    elif not last and due is not None and moment > due + LATE_SECONDS:
         when = datetime.datetime.fromtimestamp(due, datetime.UTC).isoformat(timespec="minutes")
         actual = f"the job was due at {when} but has never run"
-        remedy = f"Start the job with `systemctl start holdfast-backup-{job['name']}.service`. A missed first run is not retried."
-        return [
-            Finding(
-                "backup_job_never_ran",
-                "warning",
-                job["name"],
-                actual,
-                "the job runs on schedule",
-                remedy,
-            )
-        ]
-    if (outcome := select_finished_result(last)) and not outcome.get("ok"):
-        return [
-            Finding(
-                "backup_job_failed",
-                "warning",
-                job["name"],
-                " ".join(str(outcome.get("message", "")).split())[:400],
-                "a successful run",
-                f"Fix the cause, then run `systemctl start holdfast-backup-{job['name']}.service`.",
-            )
-        ]
-    return []
+        remedy = f"Start the job with {start}. A missed first run is not retried."
+        yield Finding("backup_job_never_ran", "warning", name, actual, "the job runs on schedule", remedy)
+    elif (outcome := select_finished_result(last)) and not outcome.get("ok"):
+        actual, remedy = " ".join(str(outcome.get("message", "")).split())[:400], f"Fix the cause, then run {start}."
+        yield Finding("backup_job_failed", "warning", name, actual, "a successful run", remedy)
 
 
 def render_host_metrics(

@@ -27,21 +27,8 @@ SHORTHANDS = frozenset(
         "bi-annually",
     }
 )
-_DAYS = {
-    name: number
-    for number, names in enumerate(
-        (
-            ("mon", "monday"),
-            ("tue", "tuesday"),
-            ("wed", "wednesday"),
-            ("thu", "thursday"),
-            ("fri", "friday"),
-            ("sat", "saturday"),
-            ("sun", "sunday"),
-        )
-    )
-    for name in names
-}
+_DAY_NAMES = ("monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday")
+_DAYS = {name: number for number, day in enumerate(_DAY_NAMES) for name in (day, day[:3])}
 _ZONE = re.compile(r"^([A-Z]{2,5}(\d[A-Z]{3})?|[A-Za-z][A-Za-z0-9_+-]*(/[A-Za-z0-9_+-]+)+)$")
 _LIMITS = {
     "year": (1970, 2199),

@@ -5,8 +5,8 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Iterable, Mapping
+from dataclasses import asdict, dataclass, field
 from typing import Any
 
 from ...errors import OperationError
@@ -44,7 +44,7 @@ SANDBOX = (
     "SystemCallErrorNumber=EPERM",
 )
 _WORKERS = range(1, 65)
-# Supported options by job kind. Kinds that are not listed validate their own options.
+# Supported options by job kind.
 _OPTIONS: dict[str, dict[str, Any]] = {
     "pgbackrest": {"type": ("full", "diff", "incr"), "repositories": list},
     "logical": {"sections": SECTIONS, "databases": list, "parallel": _WORKERS, "source": ("replica", "primary")},
@@ -101,12 +101,14 @@ class BackupJob:
     options: Mapping[str, Any] = field(default_factory=dict)
 
 
-_NUMBERS = {
-    "delay": (0, _DAY),
-    "nice": (-20, 19),
-    "io_priority": (0, 7),
-    "timeout": (1, 30 * _DAY),
-    "wait": (0, 7 * _DAY),
+_ALLOWED_VALUES = {
+    "where": PLACEMENTS,
+    "io_class": IO_CLASSES,
+    "delay": range(_DAY + 1),
+    "nice": range(-20, 20),
+    "io_priority": range(8),
+    "timeout": range(1, 30 * _DAY + 1),
+    "wait": range(7 * _DAY + 1),
 }
 
 
@@ -137,24 +139,15 @@ def parse_job(entry: Mapping[str, Any], where: str = "job") -> BackupJob:
             f"{where}: unknown key {', '.join(unknown)}; choose from {', '.join(BackupJob.__dataclass_fields__)}"
         )
     values = {key: value for key, value in entry.items() if value is not None}
-    _require_allowed_value(where, values, "kind", KINDS, required=True)
-    _require_allowed_value(where, values, "where", PLACEMENTS)
-    _require_allowed_value(where, values, "io_class", IO_CLASSES)
-    for key, (low, high) in _NUMBERS.items():
-        _check_option_type(f"{where}: {key}", values.get(key, low), range(low, high + 1), is_list=False)
+    _check_option_type(f"{where}: kind", values.get("kind"), KINDS)
+    for key, allowed in _ALLOWED_VALUES.items():
+        _check_option_type(f"{where}: {key}", values.get(key, getattr(BackupJob, key)), allowed)
     if not isinstance(values.get("persistent", True), bool):
         raise OperationError(f"{where}: persistent is {values['persistent']!r}; expected true or false")
     values["calendar"] = _parse_calendar(where, values.get("calendar"))
     values["rate"] = parse_byte_rate(where, values.get("rate", 0))
     values["options"] = _parse_options(where, values["kind"], values.get("options") or {})
     return BackupJob(**values)
-
-
-def _require_allowed_value(
-    where: str, values: Mapping[str, Any], key: str, allowed: Sequence[str], required: bool = False
-) -> None:
-    if (required or key in values) and values.get(key) not in allowed:
-        raise OperationError(f"{where}: {key} is {values.get(key)!r}; expected one of {', '.join(allowed)}")
 
 
 def _parse_calendar(where: str, expression: object) -> str:
@@ -179,9 +172,7 @@ def parse_byte_rate(where: str, value: object) -> int:
 def _parse_options(where: str, kind: str, options: object) -> dict[str, Any]:
     if not isinstance(options, Mapping):
         raise OperationError(f"{where}: options is {options!r}; expected a dictionary")
-    allowed = _OPTIONS.get(kind)
-    if allowed is None:
-        return dict(options)
+    allowed = _OPTIONS[kind]
     unknown = sorted(set(options) - set(allowed))
     if unknown:
         raise OperationError(
@@ -196,7 +187,7 @@ def _parse_options(where: str, kind: str, options: object) -> dict[str, Any]:
     return dict(options)
 
 
-def _check_option_type(where: str, value: object, expected: Any, is_list: bool) -> None:
+def _check_option_type(where: str, value: object, expected: Any, is_list: bool = False) -> None:
     if expected is list or is_list:
         if not isinstance(value, list) or not value or not all(isinstance(item, str) for item in value):
             raise OperationError(f"{where} is {value!r}; expected a list of strings")
@@ -216,14 +207,9 @@ def _check_option_type(where: str, value: object, expected: Any, is_list: bool) 
         raise OperationError(f"{where} is {value!r}; expected one of {', '.join(expected)}")
 
 
-def serialize_job(job: BackupJob) -> dict[str, Any]:
-    """Return a job in the format of the jobs file."""
-    return {name: getattr(job, name) for name in BackupJob.__dataclass_fields__} | {"options": dict(job.options)}
-
-
 def render_jobs_file(jobs: Iterable[BackupJob], since: Mapping[str, float]) -> str:
     """Render the jobs file. since maps each job to the Unix time at which it was first declared."""
-    content = {job.name: {**serialize_job(job), "since": since[job.name]} for job in jobs}
+    content = {job.name: {**asdict(job), "since": since[job.name]} for job in jobs}
     return json.dumps({"jobs": content}, indent=1, sort_keys=True) + "\n"
 
 

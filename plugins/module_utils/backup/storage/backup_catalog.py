@@ -4,13 +4,12 @@
 from __future__ import annotations
 
 import datetime
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
 from ...health import Finding
-from ...pgbackrest.repository import Stanza, format_lsn
-from . import retention
+from ...pgbackrest.repository import Backup, format_lsn
 from .manifest import Manifest, format_timestamp, parse_timestamp
 from .verification import UPGRADE, VerificationRecord
 
@@ -60,43 +59,35 @@ class BackupAgeLimits:
 
 
 def build_pgbackrest_entries(
-    stanza: Stanza, names: Mapping[int, str], paths: Mapping[int, str], days: Mapping[int, int] | None = None
-) -> list[CatalogEntry]:
-    """Return catalog entries for pgBackRest backups.
-
-    names, paths and days are keyed by repository number. days is the retention period of repositories with time-based retention.
-    """
-    ends = {(item.repository, item.label): item.stop for item in stanza.backups}
-    result = []
-    for item in stanza.backups:
-        retention_days = (days or {}).get(item.repository)
+    stanza: str, backups: Iterable[Backup], repository: Mapping[str, Any]
+) -> Iterator[CatalogEntry]:
+    """Yield the entries for those pgBackRest backups that are in a repository, given its section of the host's configuration."""
+    own = {item.label: item for item in backups if item.repository == repository["number"]}
+    days = repository.get("retention_days")
+    for item in own.values():
         # An incremental backup expires with the full backup it is based on.
-        first = ends.get((item.repository, item.label.split("_")[0]), item.stop)
-        name = names.get(item.repository, f"repo{item.repository}")
-        result.append(
-            CatalogEntry(
-                engine=POSTGRESQL,
-                kind=item.kind,
-                label=item.label,
-                repository=name,
-                location=f"{paths.get(item.repository, '')}/backup/{stanza.name}/{item.label}",
-                start=float(item.start),
-                end=float(item.stop),
-                bytes=item.stored,
-                cluster=stanza.name,
-                set=item.annotations.get("set", ""),
-                position={
-                    "lsn": format_lsn(item.stop_lsn),
-                    "timeline": item.stop_timeline,
-                    "system_identifier": str(item.system_identifier),
-                },
-                expiry=first + retention_days * 86_400.0 if retention_days else None,
-                good=not item.faulty,
-                problem="pgBackRest found page checksum errors" if item.faulty else "",
-                needs=(item.prior,) if item.prior else (),
-            )
+        full = own.get(item.label.split("_")[0], item)
+        yield CatalogEntry(
+            engine=POSTGRESQL,
+            kind=item.kind,
+            label=item.label,
+            repository=repository["name"],
+            location=f"{repository['path']}/backup/{stanza}/{item.label}",
+            start=float(item.start),
+            end=float(item.stop),
+            bytes=item.stored,
+            cluster=stanza,
+            set=item.annotations.get("set", ""),
+            position={
+                "lsn": format_lsn(item.stop_lsn),
+                "timeline": item.stop_timeline,
+                "system_identifier": str(item.system_identifier),
+            },
+            expiry=full.stop + days * 86_400.0 if days else None,
+            good=not item.faulty,
+            problem="pgBackRest found page checksum errors" if item.faulty else "",
+            needs=(item.prior,) if item.prior else (),
         )
-    return result
 
 
 def build_manifest_entry(
@@ -135,60 +126,25 @@ def derive_retention_series(manifest: Manifest) -> str:
     return "/".join([manifest.engine, manifest.kind, *(text for text in named if isinstance(text, str) and text)])
 
 
-def build_invalid_entry(
-    engine: str, label: str, repository: str, location: str, *, moment: float, problem: str
-) -> CatalogEntry:
-    """Return the entry for a backup with a missing or unreadable manifest. moment is the Unix time in its label."""
-    return CatalogEntry(engine, "unknown", label, repository, location, moment, moment, 0, good=False, problem=problem)
-
-
 def attach_verifications(entries: Iterable[CatalogEntry], records: Iterable[VerificationRecord]) -> list[CatalogEntry]:
     """Return the entries with their drill results, newest first. Each copy of a backup has a separate result."""
     ordered = sorted(records, key=lambda verification: parse_timestamp(verification.proved))
+    rehearsals = {(POSTGRESQL, one.label): f"{one.drill}: {one.verdict}" for one in ordered if one.engine == UPGRADE}
     result = [
-        _attach_latest_verification(
-            entry, [verification for verification in ordered if _is_verification_of(verification, entry)]
-        )
+        replace(_attach_latest_verification(entry, ordered), rehearsal=rehearsals.get((entry.engine, entry.label), ""))
         for entry in entries
     ]
-    rehearsals = {(POSTGRESQL, one.label): f"{one.drill}: {one.verdict}" for one in ordered if one.engine == UPGRADE}
-    result = [replace(entry, rehearsal=rehearsals.get((entry.engine, entry.label), "")) for entry in result]
     return sorted(result, key=lambda entry: (-entry.end, entry.engine, entry.label, entry.repository))
 
 
-def _is_verification_of(verification: VerificationRecord, entry: CatalogEntry) -> bool:
-    same = (verification.engine, verification.label) == (entry.engine, entry.label)
-    return same and verification.repository in ("", entry.repository)
-
-
-def _attach_latest_verification(entry: CatalogEntry, ordered: Sequence[VerificationRecord]) -> CatalogEntry:
+def _attach_latest_verification(entry: CatalogEntry, oldest_first: Sequence[VerificationRecord]) -> CatalogEntry:
     """Return the entry updated with its latest drill result."""
-    if not ordered:
-        return entry
-    verification = ordered[-1]
-    moment = parse_timestamp(verification.proved)
-    return replace(
-        entry,
-        drill=verification.drill,
-        proved=moment if verification.ok else None,
-        failed=None if verification.ok else moment,
-        rto_seconds=verification.rto_seconds,
-    )
-
-
-def to_retention_items(entries: Iterable[CatalogEntry]) -> list[retention.RetentionItem]:
-    """Convert catalog entries to retention items."""
-    return [
-        retention.RetentionItem(
-            label=entry.label,
-            series=entry.series or f"{entry.engine}/{entry.kind}",
-            end=entry.end,
-            is_valid=entry.good,
-            is_verified=entry.proved is not None,
-            needs=entry.needs,
-        )
-        for entry in entries
-    ]
+    for record in reversed(oldest_first):
+        if (record.engine, record.label) == (entry.engine, entry.label) and record.repository in ("", entry.repository):
+            moment = parse_timestamp(record.proved)
+            proved, failed = (moment, None) if record.ok else (None, moment)
+            return replace(entry, drill=record.drill, proved=proved, failed=failed, rto_seconds=record.rto_seconds)
+    return entry
 
 
 def find_last_valid_backup(entries: Iterable[CatalogEntry], engine: str) -> CatalogEntry | None:
@@ -239,59 +195,49 @@ def check_backups_per_engine(
 
 def _check_engine_backups(
     entries: Sequence[CatalogEntry], engine: str, limit: BackupAgeLimits, now: float
-) -> list[Finding]:
-    findings = []
+) -> Iterator[Finding]:
     good, verified = _find_stalest_latest_backup(entries, engine), find_last_verified_backup(entries, engine)
     if limit.valid and (good is None or now - good.end > limit.valid):
-        findings.append(
-            Finding(
-                "backup_overdue",
-                "critical",
-                engine,
-                f"the last valid backup is {format_age(now - good.end)} old ({good.label} in {good.repository})"
-                if good
-                else "no valid backup",
-                f"a backup within the last {format_age(limit.valid)}",
-                "Run status.yml to see why the job failed or did not run, then run backup.yml.",
-            )
+        yield Finding(
+            "backup_overdue",
+            "critical",
+            engine,
+            f"the last valid backup is {format_age(now - good.end)} old ({good.label} in {good.repository})"
+            if good
+            else "no valid backup",
+            f"a backup within the last {format_age(limit.valid)}",
+            "Run status.yml to see why the job failed or did not run, then run backup.yml.",
         )
     if limit.verified and (verified is None or verified.proved is None or now - verified.proved > limit.verified):
-        findings.append(
-            Finding(
-                "backup_unverified",
-                "critical",
-                engine,
-                f"the last successful restore drill was {format_age(now - (verified.proved or 0))} ago ({verified.label})"
-                if verified
-                else "no backup has been verified by a restore drill",
-                f"a successful restore drill within the last {format_age(limit.verified)}",
-                "Run restore_drill.yml and review the result.",
-            )
+        yield Finding(
+            "backup_unverified",
+            "critical",
+            engine,
+            f"the last successful restore drill was {format_age(now - (verified.proved or 0))} ago ({verified.label})"
+            if verified
+            else "no backup has been verified by a restore drill",
+            f"a successful restore drill within the last {format_age(limit.verified)}",
+            "Run restore_drill.yml and review the result.",
         )
     if failed := find_failed_drill(entries, engine):
-        findings.append(
-            Finding(
-                "backup_drill_failed",
-                "critical",
-                engine,
-                f"the restore drill failed for backup {failed.label} in {failed.repository}",
-                "a successful restore drill",
-                "Review the drill result, then take a new backup and verify it.",
-            )
+        yield Finding(
+            "backup_drill_failed",
+            "critical",
+            engine,
+            f"the restore drill failed for backup {failed.label} in {failed.repository}",
+            "a successful restore drill",
+            "Review the drill result, then take a new backup and verify it.",
         )
     bad = [item for item in entries if item.engine == engine and not item.good]
     if bad:
-        findings.append(
-            Finding(
-                "backup_broken",
-                "warning",
-                engine,
-                f"{len(bad)} invalid backup(s), including {bad[0].label} in {bad[0].repository}: {bad[0].problem}",
-                "no invalid backups",
-                "Leave invalid backups in place. They are pruned automatically once a newer valid backup exists.",
-            )
+        yield Finding(
+            "backup_broken",
+            "warning",
+            engine,
+            f"{len(bad)} invalid backup(s), including {bad[0].label} in {bad[0].repository}: {bad[0].problem}",
+            "no invalid backups",
+            "Leave invalid backups in place. They are pruned automatically once a newer valid backup exists.",
         )
-    return findings
 
 
 def format_age(span: float) -> str:

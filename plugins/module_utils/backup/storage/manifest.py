@@ -23,6 +23,7 @@ PARTIAL = ".partial"
 ENGINES = ("logical", "valkey", "events")
 
 _LABEL = re.compile(r"^(\d{8}T\d{6}Z)(-[a-z0-9][a-z0-9_-]*)?$")
+_MAX_LISTED_PROBLEMS = 5
 _STAMP = "%Y%m%dT%H%M%SZ"
 _SHA256 = re.compile(r"^[0-9a-f]{64}$")
 _STRING_FIELDS = ("engine", "kind", "cluster", "label", "set", "start", "end")
@@ -76,10 +77,7 @@ def generate_backup_label(moment: datetime.datetime, kind: str = "", taken: Coll
     known = {name.removesuffix(PARTIAL) for name in taken}
     suffix = f"-{kind}" if kind else ""
     moment = moment.astimezone(datetime.UTC)
-    while True:
-        label = f"{moment.strftime(_STAMP)}{suffix}"
-        if label not in known:
-            break
+    while (label := f"{moment.strftime(_STAMP)}{suffix}") in known:
         moment += datetime.timedelta(seconds=1)
     if not is_backup_label(label):
         raise ValueError(f"{kind!r} is not allowed in a label; use lowercase letters, digits, hyphens or underscores")
@@ -197,27 +195,21 @@ def _parse_file_entries(entries: object) -> tuple[ManifestFile, ...]:
 
 
 def _is_path_inside_backup(path: str) -> bool:
-    return (
-        bool(path)
-        and not path.startswith("/")
-        and posixpath.normpath(path) == path
-        and not path.startswith("../")
-        and path != ".."
-    )
+    return posixpath.normpath(path) == path and path.partition("/")[0] not in ("", "..")
 
 
 def find_file_problems(
-    manifest: Manifest, sizes: Mapping[str, int], digests: Mapping[str, str] | None = None, limit: int = 5
+    manifest: Manifest, sizes: Mapping[str, int], digests: Mapping[str, str] | None = None
 ) -> list[str]:
     """Return the differences between a manifest and the actual files, or an empty list if the backup is intact.
 
-    sizes and digests are keyed by relative path. If digests is None, only existence and size are checked. limit is the maximum number
-    of problems to list individually.
+    sizes and digests are keyed by relative path. If digests is None, only existence and size are checked.
     """
     problems = [text for file in manifest.files if (text := _find_file_problem(file, sizes, digests))]
     listed = {file.path for file in manifest.files} | {FILE_NAME}
     problems += [f"{path} is not in the manifest" for path in sorted(sizes) if path not in listed]
-    return _truncate_problems(problems, limit)
+    more = len(problems) - _MAX_LISTED_PROBLEMS
+    return [*problems[:_MAX_LISTED_PROBLEMS], f"and {more} more"] if more > 0 else problems
 
 
 def _find_file_problem(file: ManifestFile, sizes: Mapping[str, int], digests: Mapping[str, str] | None) -> str:
@@ -228,10 +220,6 @@ def _find_file_problem(file: ManifestFile, sizes: Mapping[str, int], digests: Ma
     if digests is not None and digests.get(file.path) != file.sha256:
         return f"{file.path} does not match its SHA-256 checksum"
     return ""
-
-
-def _truncate_problems(problems: list[str], limit: int) -> list[str]:
-    return problems if len(problems) <= limit else [*problems[:limit], f"and {len(problems) - limit} more"]
 
 
 def select_partial_backups(names: Iterable[str]) -> list[str]:

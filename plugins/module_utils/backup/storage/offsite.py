@@ -25,8 +25,8 @@ import secrets
 import shutil
 import tempfile
 import urllib.parse
-from collections.abc import Iterable, Iterator, Mapping
-from contextlib import contextmanager, suppress
+from collections.abc import Collection, Iterable, Mapping
+from contextlib import suppress
 from typing import Any
 
 from ...errors import OperationError
@@ -100,32 +100,24 @@ class OffsiteTarget:
 
     def list_backups(self, engine: str) -> list[store.StoredBackup]:
         """Return an engine's off-site copies that have a manifest. Raises OperationError."""
-        listed = self.list_files(engine)
-        copies = []
-        with self._download_manifests(engine, listed) as directory:
-            for label, sizes in sorted(listed.items()):
-                if manifests.FILE_NAME in sizes and manifests.is_backup_label(label):
-                    copies.append(
-                        _inspect_offsite_backup(
-                            engine, label, self.build_path(engine, label), sizes, os.path.join(directory, label)
-                        )
-                    )
-        return copies
-
-    @contextmanager
-    def _download_manifests(self, engine: str, listed: Mapping[str, Mapping[str, int]]) -> Iterator[str]:
+        listed = {label: sizes for label, sizes in self.list_files(engine).items() if manifests.FILE_NAME in sizes}
+        if not listed:
+            return []
         with tempfile.TemporaryDirectory(prefix="holdfast-offsite-") as directory:
             if self._context.user:
                 set_permissions(directory, mode=0o700, uid=pwd.getpwnam(self._context.user).pw_uid)
-            if any(manifests.FILE_NAME in sizes for sizes in listed.values()):
-                self.run_rclone(
-                    "copy",
-                    f"--include=/*/{manifests.FILE_NAME}",
-                    self.build_path(engine),
-                    directory,
-                    seconds=LIST_SECONDS,
-                )
-            yield directory
+            only_manifests = f"--include=/*/{manifests.FILE_NAME}"
+            self.run_rclone("copy", only_manifests, self.build_path(engine), directory, seconds=LIST_SECONDS)
+            return [
+                _inspect_offsite_backup(engine, label, self.build_path(engine, label), sizes, f"{directory}/{label}")
+                for label, sizes in sorted(listed.items())
+                if manifests.is_backup_label(label)
+            ]
+
+    def parse_retention_rule(self, engine: str) -> retention.RetentionRule | None:
+        """Return the retention rule for an engine, or None if all copies are kept. Raises OperationError."""
+        entry = (self._declared.get("retention") or {}).get(engine)
+        return retention.parse_rule(entry, f"backup_offsite {self.name}: retention of {engine}") if entry else None
 
     def upload_backup(self, engine: str, label: str, directory: str) -> None:
         """Upload a backup's files, verify them, and then upload its manifest. Raises OperationError."""
@@ -156,17 +148,11 @@ class OffsiteTarget:
         self.run_rclone("deletefile", f"{self.build_path(engine, label)}/{manifests.FILE_NAME}")
         self.run_rclone("purge", self.build_path(engine, label))
 
-    def remove_incomplete_copies(self, engine: str, keep: Iterable[str]) -> list[str]:
+    def remove_incomplete_copies(self, engine: str, keep: Collection[str]) -> None:
         """Delete the copies that have no manifest, except for those in keep. Raises OperationError."""
-        wanted = set(keep)
-        labels = [
-            label
-            for label, sizes in self.list_files(engine).items()
-            if manifests.is_backup_label(label) and manifests.FILE_NAME not in sizes and label not in wanted
-        ]
-        for label in labels:
-            self.run_rclone("purge", self.build_path(engine, label))
-        return labels
+        for label, sizes in self.list_files(engine).items():
+            if manifests.is_backup_label(label) and manifests.FILE_NAME not in sizes and label not in keep:
+                self.run_rclone("purge", self.build_path(engine, label))
 
     def download_backup(self, engine: str, label: str, backup_dir: str, *, trust: bool = False) -> str:
         """Download a copy, verify its checksums and return its local path. Raises OperationError.
@@ -456,13 +442,6 @@ def fetch_newest_backup(context: BackupContext, engine: str) -> tuple[store.Stor
     return None, False, problems
 
 
-def parse_retention_rule(context: BackupContext, target: str, engine: str) -> retention.RetentionRule | None:
-    """Return a target's retention rule for an engine, or None if all copies are kept."""
-    declared = next(item for item in context.config.get("offsite") or [] if item["name"] == target)
-    entry = (declared.get("retention") or {}).get(engine)
-    return retention.parse_rule(entry, f"backup_offsite {target}: retention of {engine}") if entry else None
-
-
 def run_upload_job(context: BackupContext, job: BackupJob) -> JobResult:
     """Upload the valid backups that each target is missing and would retain. Raises OperationError only after trying all targets."""
     engines = job.options.get("engines") or list(manifests.ENGINES)
@@ -488,13 +467,8 @@ def run_upload_job(context: BackupContext, job: BackupJob) -> JobResult:
 
 
 def _upload_missing_backups(context: BackupContext, target: OffsiteTarget, engine: str) -> tuple[list[str], int]:
-    local = [
-        backup for backup in store.list_backups(context.backup_dir, engine) if backup.manifest and not backup.problems
-    ]
-    uploaded = {backup.label for backup in target.list_backups(engine) if not backup.problems}
-    missing = [backup for backup in local if backup.label not in uploaded]
     labels, size = [], 0
-    for backup in _select_retained_backups(context, target, engine, missing, uploaded):
+    for backup in _select_backups_to_upload(context, target, engine):
         # Verify the checksums first so that a corrupt backup never replaces a valid copy.
         deep = store.inspect_backup(context.backup_dir, engine, backup.label, deep=True)
         if deep.problems or deep.manifest is None:
@@ -505,23 +479,15 @@ def _upload_missing_backups(context: BackupContext, target: OffsiteTarget, engin
     return labels, size
 
 
-def _select_retained_backups(
-    context: BackupContext, target: OffsiteTarget, engine: str, missing: list[store.StoredBackup], uploaded: set[str]
-) -> list[store.StoredBackup]:
-    """Return the backups that the target's retention rule would not delete immediately."""
-    rule = parse_retention_rule(context, target.name, engine)
-    if rule is None:
-        return missing
-    everything = [
-        backup
-        for backup in store.list_backups(context.backup_dir, engine)
-        if backup.label in uploaded or backup in missing
-    ]
+def _select_backups_to_upload(context: BackupContext, target: OffsiteTarget, engine: str) -> list[store.StoredBackup]:
+    """Return the valid backups that the target is missing, and that its retention rule would not delete immediately."""
+    local = store.list_backups(context.backup_dir, engine)
+    uploaded = {backup.label for backup in target.list_backups(engine) if not backup.problems}
     entries = [
         backup_catalog.build_manifest_entry(backup.manifest, target.name, backup.path, sha256=backup.sha256)
-        for backup in everything
-        if backup.manifest
+        for backup in local
+        if backup.manifest and (backup.label in uploaded or not backup.problems)
     ]
-    plan = retention.apply_rule(backup_catalog.to_retention_items(entries), rule, clock.get_utc_time().timestamp())
-    kept = {decision.label for decision in plan if decision.keep}
-    return [backup for backup in missing if backup.label in kept]
+    rule = target.parse_retention_rule(engine)
+    expired = retention.find_expired_backups(entries, rule, clock.get_utc_time().timestamp()) if rule else {}
+    return [backup for backup in local if not (backup.problems or backup.label in uploaded or backup.label in expired)]

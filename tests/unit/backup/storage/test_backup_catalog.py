@@ -58,9 +58,9 @@ DUMP = manifest.Manifest(
 
 
 def entries(*found):
-    listed = backup_catalog.build_pgbackrest_entries(
-        repository.parse_pgbackrest_info(STANZA, "lab"), {1: "main"}, {1: "/var/lib/pgbackrest"}, {1: 30}
-    )
+    backups = repository.parse_pgbackrest_info(STANZA, "lab").backups
+    main = {"number": 1, "name": "main", "path": "/var/lib/pgbackrest", "retention_days": 30}
+    listed = list(backup_catalog.build_pgbackrest_entries("lab", backups, main))
     listed.append(
         backup_catalog.build_manifest_entry(DUMP, "local", "/backup/logical/20270114T000000Z", sha256="f" * 64)
     )

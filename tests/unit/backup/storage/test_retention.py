@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.storage import retention
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup.storage.backup_catalog import CatalogEntry
 from ansible_collections.holdfast.persistence.plugins.module_utils.errors import OperationError
 from hypothesis import given
 from hypothesis import strategies as st
@@ -16,54 +17,49 @@ RULES = st.builds(
 )
 
 
+def build_entry(label, series, age, *, is_valid=True, is_verified=False):
+    end, proved = NOW - age * DAY, NOW if is_verified else None
+    return CatalogEntry("logical", "full", label, "local", "", end, end, 1, series=series, good=is_valid, proved=proved)
+
+
 @st.composite
 def histories(draw):
-    """Backups of two series; an incremental one needs an older one of its series."""
-    items = []
-    for number in range(draw(st.integers(0, 20))):
-        series = draw(st.sampled_from(["logical/full/a", "logical/full/b"]))
-        older = [item.label for item in items if item.series == series]
-        needs = (draw(st.sampled_from(older)),) if older and draw(st.booleans()) else ()
-        age = (20 - number) * draw(st.sampled_from([0.1, 1.0, 1.0, 1.0]))
-        items.append(
-            retention.RetentionItem(
-                f"label{number}",
-                series,
-                NOW - age * DAY,
-                is_valid=draw(st.sampled_from([True, True, True, False])),
-                is_verified=draw(st.booleans()),
-                needs=needs,
-            )
+    """Backups of two series."""
+    return [
+        build_entry(
+            f"label{number}",
+            draw(st.sampled_from(["logical/full/a", "logical/full/b"])),
+            (20 - number) * draw(st.sampled_from([0.1, 1.0, 1.0, 1.0])),
+            is_valid=draw(st.sampled_from([True, True, True, False])),
+            is_verified=draw(st.booleans()),
         )
-    return items
+        for number in range(draw(st.integers(0, 20)))
+    ]
 
 
 def list_kept_labels(items, rule):
-    return {decision.label for decision in retention.apply_rule(items, rule, NOW) if decision.keep}
+    return {item.label for item in items} - retention.find_expired_backups(items, rule, NOW).keys()
 
 
 @given(histories(), RULES)
 def test_essential_backups_are_kept_under_any_rule(items, rule):
-    decisions = retention.apply_rule(items, rule, NOW)
-    keep = {decision.label for decision in decisions if decision.keep}
-    assert sorted(decision.label for decision in decisions) == sorted(item.label for item in items)
-    assert all(decision.reason for decision in decisions)
+    expired, keep = retention.find_expired_backups(items, rule, NOW), list_kept_labels(items, rule)
+    assert expired.keys() <= {item.label for item in items}
+    assert all(expired.values())
     for series in {item.series for item in items}:
         own = [item for item in items if item.series == series]
-        good = [item for item in own if item.is_valid]
+        good = [item for item in own if item.good]
         newest = max(good, key=lambda item: (item.end, item.label), default=None)
         if newest:
             assert newest.label in keep, "the last good one is never deleted"
-        verified = [item for item in good if item.is_verified]
+        verified = [item for item in good if item.proved]
         if verified:
             assert max(verified, key=lambda item: (item.end, item.label)).label in keep, (
                 "the last verified backup is kept"
             )
         for item in own:
-            if item.label in keep:
-                assert set(item.needs) <= keep, "nor what a kept one needs"
-            elif newest:
-                assert newest.end >= item.end, "what goes is superseded by a newer good one"
+            if item.label not in keep:
+                assert newest and newest.end >= item.end, "what goes is superseded by a newer good one"
 
 
 @given(histories(), RULES)
@@ -74,14 +70,14 @@ def test_second_run_deletes_nothing(items, rule):
 
 @given(histories(), RULES, st.data())
 def test_order_and_interruption_change_nothing(items, rule, data):
-    gone = {decision.label for decision in retention.apply_rule(items, rule, NOW) if not decision.keep}
+    gone = retention.find_expired_backups(items, rule, NOW)
     partly = data.draw(st.sets(st.sampled_from(sorted(gone)))) if gone else set()
     rest = data.draw(st.permutations([item for item in items if item.label not in partly]))
     assert list_kept_labels(rest, rule) == list_kept_labels(items, rule)
 
 
 def build_daily_item(number, **more):
-    return retention.RetentionItem(f"day{number}", "s", NOW - number * DAY, **more)
+    return build_entry(f"day{number}", "s", number, **more)
 
 
 def test_retention_by_count():
