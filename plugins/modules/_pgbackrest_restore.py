@@ -115,7 +115,7 @@ from ..module_utils.pgbackrest.restore_host import (
     RestoreSettings,
     list_disabled_roles,
     require_writable_dcs,
-    run_recorded_step,
+    run_step_and_record_phase,
     stop_patroni,
     wait_for_patroni_exit,
 )
@@ -232,7 +232,7 @@ def require_safe_patroni_start(module: AnsibleModule, local: LocalRestoreHost) -
     """Raise OperationError if Patroni must not be started or left as it is."""
     params, hosts = module.params, list(map(parse_member_facts, module.params["hosts"]))
     stanza = local.settings.stanza
-    restore_state.require_no_pending_restore(hosts)
+    restore_state.require_no_unfinished_restore(hosts)
     for host in hosts:
         if host.overrides and local.settings.repositories:
             resets = " ".join(f"ALTER SYSTEM RESET {name};" for name in host.overrides)
@@ -298,7 +298,7 @@ def run_step(module: AnsibleModule, local: LocalRestoreHost, step: str) -> dict[
     elif step == "check_dcs":
         require_writable_dcs()
     elif step == "validate":
-        local.require_paths_and_space(replace(state, locations={}))
+        local.require_directories_and_disk_space(replace(state, locations={}))
     elif step == "cleanup":
         result = delete_preserved_data(local, check_mode=module.check_mode)
     elif module.check_mode:
@@ -310,7 +310,7 @@ def run_step(module: AnsibleModule, local: LocalRestoreHost, step: str) -> dict[
     else:
         if step == "verify" and "stop_patroni" in params["step"]:
             wait_for_patroni_exit()
-        result = {"changed": run_recorded_step(step, local, state)}
+        result = {"changed": run_step_and_record_phase(step, local, state)}
     if step == "serve" and state.host == local.settings.name:
         result["recovery_point"] = read_text(local.settings.recovery_point_file)
     return result

@@ -53,7 +53,7 @@ def run(module: AnsibleModule) -> dict[str, Any]:
         view = cluster.require_ready_topology()
         keys = sum(server.keys for server in cluster.query_primaries(view).values())
         if keys and not module.check_mode:
-            cluster.flush(view)
+            cluster.delete_all_keys(view)
     return {"changed": keys > 0, "deleted": keys, "diff": {"before": f"{keys} keys\n", "after": "0 keys\n"}}
 
 

@@ -287,7 +287,7 @@ def select_initial_backups(wanted: list[BackupJob]) -> list[str]:
     return list(dict.fromkeys(names))
 
 
-def start_job(module: AnsibleModule, name: str) -> None:
+def start_first_backup_job(module: AnsibleModule, name: str) -> None:
     """Start a job and wait a short time for its result. The backup of a large database continues in the background."""
     unit = f"{jobs.PREFIX}{name}.service"
     code, _out, _err = module.run_command(["timeout", str(FIRST_BACKUP_SECONDS), "systemctl", "start", unit])
@@ -325,7 +325,7 @@ def run(module: AnsibleModule) -> dict[str, object]:
     # In check mode, holdfast-backup and the stanza may not exist yet.
     first = select_initial_backups(wanted) if params["first_backup"] and not (module.check_mode and changed) else []
     for name in [] if module.check_mode else first:
-        start_job(module, name)
+        start_first_backup_job(module, name)
     gone = [path for path in existing if path not in desired_items]
     return {
         "changed": changed or bool(first),

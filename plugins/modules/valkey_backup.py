@@ -242,7 +242,7 @@ def run(module: AnsibleModule) -> dict[str, Any]:
     desired, options = parse_backup_request(module.params), connection.parse_connection_options(module.params)
     if module.check_mode:
         with contextlib.closing(BackupSession(desired, options)) as session:
-            session.await_source_nodes()
+            session.wait_for_source_nodes()
         numbers = {"bytes": 0, "key_count": 0, "pause_ms": 0.0, "skew_ms": 0.0, "attempts": 0, "seconds": 0.0}
         shards = describe_backup_sources(session.sources)
         return {"changed": True, "label": "", "directory": "", "shards": shards, **numbers}

@@ -256,7 +256,7 @@ def run(module: AnsibleModule) -> dict[str, Any]:
         if module.check_mode and is_rollback:
             return build_result(restore_planning.plan_rollback(restore.require_saved_state()), 0)
         if module.check_mode:
-            state, manifest, _view = restore.plan()
+            state, manifest, _view = restore.plan_restore()
             return build_result(state, sum(shard.keys for shard in restore_planning.parse_shards(manifest)))
         with (
             contexts.hold_host_lock(backup_planning.ENGINE, LOCK_SECONDS, "valkey_restore"),
@@ -264,7 +264,7 @@ def run(module: AnsibleModule) -> dict[str, Any]:
         ):
             if is_rollback and (state := restore.start_rollback()).reached == restore_planning.DONE:
                 return build_result(state, 0)
-            return build_result(*restore.run())
+            return build_result(*restore.run_restore())
 
 
 def run_as_backup_user(module: AnsibleModule) -> dict[str, Any]:

@@ -89,7 +89,7 @@ def _run_job_with_locks(context: BackupContext, job: BackupJob, engines: Engines
 
 def _record_job_start(context: BackupContext, job: BackupJob) -> dict[str, Any]:
     """Mark a job as running in its state file, and return the fields that its outcome will keep."""
-    last = collector.select_finished_result(collector.read_last_job_result(context, job.name)) or {}
+    last = collector.select_last_finished_run(collector.read_last_job_result(context, job.name)) or {}
     started: dict[str, Any] = {
         "job": job.name,
         "kind": job.kind,
@@ -112,7 +112,7 @@ def _record_job_end(context: BackupContext, started: Mapping[str, Any], state: s
     contexts.write_job_state(context, started["job"], {**started, **ended, **details})
 
 
-def choose_job_host_role(context: BackupContext) -> str:
+def choose_on_demand_job_placement(context: BackupContext) -> str:
     """Return the placement of on-demand jobs. On PostgreSQL hosts, they run only on the primary."""
     return "primary" if (context.config.get("patroni") or {}).get("member") else "here"
 
@@ -139,11 +139,11 @@ def build_on_demand_jobs(
 def convert_signals_to_errors() -> None:
     """Convert SIGTERM and SIGINT to exceptions so that cleanup handlers run."""
 
-    def end(number: int, _frame: object) -> None:
+    def raise_termination_error(number: int, _frame: object) -> None:
         raise OperationError(f"Terminated by signal {signal.Signals(number).name}")
 
-    signal.signal(signal.SIGTERM, end)
-    signal.signal(signal.SIGINT, end)
+    signal.signal(signal.SIGTERM, raise_termination_error)
+    signal.signal(signal.SIGINT, raise_termination_error)
 
 
 def _refresh_metrics(context: BackupContext, job: BackupJob) -> None:
@@ -214,7 +214,7 @@ def _find_expired_backups(
     own = (backup for backup in backups if not backup.manifest or backup.manifest.cluster == context.cluster)
     entries = [collector.build_catalog_entry(backup, target.name if target else collector.LOCAL) for backup in own]
     verifications, _faults = store.read_verifications(context.backup_dir)
-    entries = backup_catalog.attach_verifications(entries, verifications)
+    entries = backup_catalog.attach_drill_results(entries, verifications)
     return retention.find_expired_backups(entries, rule, clock.get_utc_time().timestamp())
 
 

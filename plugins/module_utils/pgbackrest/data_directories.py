@@ -102,7 +102,7 @@ class DataDirectories:
         with run_as_directory_owner(existing):
             os.makedirs(os.path.dirname(path), exist_ok=True)
             # The directory never exists under its name with the wrong owner.
-            self._mkdir(path + self._suffix + _PARTIAL)
+            self._create_owned_directory(path + self._suffix + _PARTIAL)
             os.rename(path + self._suffix + _PARTIAL, path)
 
     def move_originals_aside(self, declared: tuple[str, ...]) -> None:
@@ -115,7 +115,7 @@ class DataDirectories:
             self.create_directory(path, declared=path in declared)
             self.delete_contents(path)
         # A server started on the preserved copy must not access the restored WAL and tablespaces.
-        self._update_symlinks(self._data + self._suffix, self._suffix)
+        self._retarget_symlinks(self._data + self._suffix, self._suffix)
 
     def move_originals_back(self) -> None:
         """Delete the contents of every location that has been set aside, and return the kept contents to it."""
@@ -125,9 +125,9 @@ class DataDirectories:
                 self.delete_contents(path)
                 if is_mount_point(path):
                     self._copy_directory(kept, path)
-                self._rename(kept, kept + _PARTIAL if is_mount_point(path) else path)
+                self._rename_as_parent_owner(kept, kept + _PARTIAL if is_mount_point(path) else path)
             self.delete_directory(kept + _PARTIAL)
-        self._update_symlinks(self._data, "")
+        self._retarget_symlinks(self._data, "")
 
     def delete_contents(self, path: str) -> None:
         """Delete the contents of a directory."""
@@ -155,15 +155,15 @@ class DataDirectories:
         if is_mount_point(path):
             self.delete_directory(kept + _PARTIAL)
             with run_as_directory_owner(os.path.dirname(path)):
-                self._mkdir(kept + _PARTIAL)
+                self._create_owned_directory(kept + _PARTIAL)
             self._copy_directory(path, kept + _PARTIAL)
-        self._rename(kept + _PARTIAL if is_mount_point(path) else path, kept)
+        self._rename_as_parent_owner(kept + _PARTIAL if is_mount_point(path) else path, kept)
 
-    def _mkdir(self, path: str) -> None:
+    def _create_owned_directory(self, path: str) -> None:
         os.makedirs(path, mode=0o700, exist_ok=True)
         os.chown(path, self._owner.pw_uid, self._owner.pw_gid, follow_symlinks=False)
 
-    def _rename(self, source: str, target: str) -> None:
+    def _rename_as_parent_owner(self, source: str, target: str) -> None:
         with run_as_directory_owner(os.path.dirname(source)):
             os.rename(source, target)
             fsync_path(os.path.dirname(source))
@@ -176,7 +176,7 @@ class DataDirectories:
             if done.returncode:
                 raise OperationError(f"Cannot copy {source} to {target}: {done.stderr.strip()[-400:]}")
 
-    def _update_symlinks(self, data: str, suffix: str) -> None:
+    def _retarget_symlinks(self, data: str, suffix: str) -> None:
         temporary = os.path.join(data, "link.new")
         with run_as_user(self._owner.pw_name):
             if os.path.islink(temporary):

@@ -261,7 +261,7 @@ def _plan_recovery_for_system_id(
         cause = f"segment {route.gaps[0]} is missing" if route.gaps else "the archive ends"
         raise OperationError(
             f"restore_target {target.value} is outside the archive: on timeline {number}, {cause} "
-            f"at LSN {format_lsn(route.end)} (archived at {format_time(route.time)})",
+            f"at LSN {format_lsn(route.end)} (archived at {format_recovery_time(route.time)})",
             "Choose an earlier target, or set restore_type=latest",
         )
 
@@ -298,7 +298,7 @@ def _describe_data_loss(route: ReplayableWalRange, members: Sequence[MemberWalPo
     if not route.gaps and not ahead:
         return ""
     missing = "; ".join(map(str, route.gaps)) or f"the latest WAL of {ahead}"
-    return f"The archive is missing {missing}, so transactions committed after {format_time(route.time)} cannot be restored"
+    return f"The archive is missing {missing}, so transactions committed after {format_recovery_time(route.time)} cannot be restored"
 
 
 def _is_backup_before_target(backup: Backup, target: RecoveryTarget) -> bool:
@@ -432,7 +432,7 @@ def explain_recovery_failure(log: str, path: str) -> tuple[str, str]:
     return f"PostgreSQL stopped during recovery: {' / '.join((errors or log.splitlines())[-3:])} (see {path})", remedy
 
 
-def format_time(moment: float) -> str:
+def format_recovery_time(moment: float) -> str:
     """Return a Unix time in the form that restore_target accepts."""
     return datetime.datetime.fromtimestamp(moment, datetime.UTC).strftime("%Y-%m-%d %H:%M:%S+00:00")
 
@@ -441,7 +441,7 @@ def _describe_recoverable_range(backups: Sequence[Backup]) -> str:
     first = backups[0]
     labels = ", ".join(dict.fromkeys(backup.label for backup in backups[-5:]))
     return (
-        f"The earliest possible recovery target is {format_time(first.stop + _RESOLUTION)} or LSN {format_lsn(first.stop_lsn)}, "
+        f"The earliest possible recovery target is {format_recovery_time(first.stop + _RESOLUTION)} or LSN {format_lsn(first.stop_lsn)}, "
         f"the end of backup {first.label}. The newest backups are {labels}"
     )
 
@@ -458,7 +458,7 @@ def _describe_timelines(
     described = []
     for number in sorted(numbers):
         timeline = archive[number]
-        details = [f"last archived {format_time(max([timeline.created, *timeline.segments.values()]))}"]
+        details = [f"last archived {format_recovery_time(max([timeline.created, *timeline.segments.values()]))}"]
         if timeline.parent_fork:
             details.append(
                 f"forked from {timeline.parent_fork.timeline} at {format_lsn(timeline.parent_fork.position)}"

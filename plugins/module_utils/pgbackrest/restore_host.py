@@ -168,7 +168,7 @@ class LocalPostgresServer:
         self.settings = settings
         self.client = SqlClient(socket_dir, settings.port, system_user=USER, connect_timeout=10)
 
-    def run_sql_as_app_role(self, sql: str, database: str, role: str) -> None:
+    def run_script_as_application_role(self, sql: str, database: str, role: str) -> None:
         """Run an operator's script with the database's search_path, as `role` or else as the database's owner. Raises OperationError."""
         scope = unprivileged.TemporaryRoleScope(privileges=() if role else unprivileged.WRITE, role=role)
         with unprivileged.create_temporary_login(self.client, database, scope) as client:
@@ -470,7 +470,7 @@ def _detach_clone_from_source(server: LocalPostgresServer, options: CloneOptions
             with ProgressFile(f"Running clone_sql[{index}] in {script['database']}"):
                 # The details of an error can quote unmasked rows.
                 sql = f"\\set VERBOSITY terse\n{script['query']}\n;\nCOMMIT"
-                server.run_sql_as_app_role(sql, script["database"], script.get("role") or "")
+                server.run_script_as_application_role(sql, script["database"], script.get("role") or "")
         except OperationError as error:
             raise OperationError(
                 f"clone_sql[{index}] failed, so connections to the clone remain blocked: {error}",
@@ -564,7 +564,7 @@ class LocalRestoreHost:
             self._data, state.locations or self.find_data_directories(state), _format_pre_restore_suffix(state)
         )
 
-    def require_paths_and_space(self, state: RestoreState) -> None:
+    def require_directories_and_disk_space(self, state: RestoreState) -> None:
         """Raise OperationError if a required directory is missing or there is not enough disk space."""
         self._build_data_directories(state).require_space_and_ownership(
             state.plan["size"], keep=not state.delta, declared=self._declared
@@ -626,7 +626,7 @@ class LocalRestoreHost:
                 self._build_data_directories(state).move_originals_back()
 
 
-def run_recorded_step(step: str, host: LocalRestoreHost, decided: RestoreState) -> bool:
+def run_step_and_record_phase(step: str, host: LocalRestoreHost, decided: RestoreState) -> bool:
     """Carry out a step of the decided restore on one host, and return whether anything changed. Raises OperationError."""
     state = host.load_state()
     known = state.id == decided.id
@@ -652,11 +652,11 @@ def run_recorded_step(step: str, host: LocalRestoreHost, decided: RestoreState) 
     elif not known:
         raise OperationError(f"This host has no record of restore {decided.id}", "Rerun the playbook")
     else:
-        return _advance_phase(step, host, state)
+        return _run_step_if_phase_allows(step, host, state)
     return True
 
 
-def _advance_phase(step: str, host: LocalRestoreHost, state: RestoreState) -> bool:
+def _run_step_if_phase_allows(step: str, host: LocalRestoreHost, state: RestoreState) -> bool:
     if step == "restore" and state.phase in (PLANNED, RESTORING):
         host.save_state(replace(state, phase=RESTORING))
         host.move_data_aside(state)

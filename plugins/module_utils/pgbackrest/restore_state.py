@@ -85,10 +85,10 @@ def find_unfinished_restore(hosts: Sequence[MemberFacts]) -> RestoreState | None
     return states.get(newest.host, newest)
 
 
-def require_no_pending_restore(hosts: Sequence[MemberFacts]) -> None:
+def require_no_unfinished_restore(hosts: Sequence[MemberFacts]) -> None:
     """Raise OperationError if a restore is in progress."""
     state = find_unfinished_restore(hosts)
-    require_all_rolled_back(state, hosts)
+    require_no_missed_rollback(state, hosts)
     if state and state.phase != SERVING:
         raise OperationError(
             f"Restore {state.id} to {describe_recovery_target(state.request)} is incomplete (phase: {state.phase})",
@@ -110,14 +110,14 @@ def describe_resume_command(state: RestoreState) -> str:
     return "restore_postgresql.yml with the same target and restore_unfinished=resume"
 
 
-def find_host_not_rolled_back(hosts: Sequence[MemberFacts]) -> MemberFacts | None:
+def find_host_that_missed_rollback(hosts: Sequence[MemberFacts]) -> MemberFacts | None:
     """Return a restore host that was down when its restore was rolled back, and still has the restored data."""
     return next((host for host in hosts if host.state.phase in REPLACED and not host.opened), None)
 
 
-def require_all_rolled_back(state: RestoreState | None, hosts: Sequence[MemberFacts]) -> None:
+def require_no_missed_rollback(state: RestoreState | None, hosts: Sequence[MemberFacts]) -> None:
     """Raise OperationError if no restore is in progress, but a host has missed a rollback."""
-    if state is None and (host := find_host_not_rolled_back(hosts)):
+    if state is None and (host := find_host_that_missed_rollback(hosts)):
         raise OperationError(
             f"{host.name} missed the rollback of restore {host.state.id} and still has the restored data",
             "Run restore_postgresql.yml with restore_action=rollback",

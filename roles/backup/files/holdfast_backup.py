@@ -88,7 +88,7 @@ def create_backup_set(host: BackupContext, options: argparse.Namespace) -> objec
     errors = []
     engines = options.engines.split(",")
     for job in runner.build_on_demand_jobs(
-        engines, options.type, options.upload, runner.choose_job_host_role(host), options.expire_protected
+        engines, options.type, options.upload, runner.choose_on_demand_job_placement(host), options.expire_protected
     ):
         try:
             made[job.kind] = serialize_job_result(runner.run_job(shared, job, ENGINES))

@@ -194,7 +194,7 @@ class Hosts(Simulation):
                 self.allow_interruption()
                 member.running = False
             elif name not in ("check_dcs", "validate", "cleanup"):
-                restore_host.run_recorded_step(name, cast(restore_host.LocalRestoreHost, member), state)
+                restore_host.run_step_and_record_phase(name, cast(restore_host.LocalRestoreHost, member), state)
         return {"recovery_point": "LSN 0/1"} if names == ["serve"] else {}
 
     def raw(self, host: str, arguments: Values) -> None:
@@ -285,7 +285,7 @@ class Hosts(Simulation):
 
     def write(self, row: int) -> str:
         self.commit(rows=(*self.find_leader().data.rows, row))
-        return recovery.format_time(next(self.clock))
+        return recovery.format_recovery_time(next(self.clock))
 
     def failover(self) -> None:
         old = self.find_leader()

@@ -14,7 +14,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.re
     RestoreState,
 )
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations.restore_postgresql.planner import (
-    RestoreWork,
+    RestoreAssignments,
     plan_restore,
     plan_rollback,
 )
@@ -123,7 +123,7 @@ def test_restore_host_that_missed_the_rollback_is_rolled_back_alone():
         MemberFacts("b", done, 7, 2, primary=True, running=True),
     ]
     with pytest.raises(OperationError, match="a missed the rollback"):
-        restore_state.require_no_pending_restore(hosts)
+        restore_state.require_no_unfinished_restore(hosts)
     decision = plan_rollback(hosts)
     assert (decision.state.dcs_reset, decision.disrupted_hosts, decision.to_finish) == (False, ["a"], ["a"])
 
@@ -131,7 +131,7 @@ def test_restore_host_that_missed_the_rollback_is_rolled_back_alone():
 def test_open_cluster_is_not_restored_again_by_a_rerun():
     hosts = [MemberFacts("b", replace(STATE, phase=restore_state.REBUILDING), 7, 3, primary=True, running=True)]
     resumed = plan_restore(hosts, LATEST, choice="resume")
-    assert resumed == RestoreWork(
+    assert resumed == RestoreAssignments(
         resumed.state, replicas_to_stop=[], to_set_aside=[], replicas_to_start=["b"], to_finish=["b"]
     )
     with pytest.raises(OperationError, match="is incomplete"):
@@ -168,7 +168,7 @@ def test_restore_that_no_client_has_used_resumes(choice):
 
 
 def test_failed_backup_after_a_restore_blocks_no_other_playbook():
-    restore_state.require_no_pending_restore(cluster(restore_state.SERVING))
+    restore_state.require_no_unfinished_restore(cluster(restore_state.SERVING))
 
 
 def test_rollback_without_the_restore_host_resets_the_dcs():

@@ -66,7 +66,7 @@ def test_interrupted_masking_starts_from_the_backup():
     )
     machine = mock.Mock(**{"load_state.return_value": state, "recover_and_verify.side_effect": SystemExit})
     with pytest.raises(SystemExit):
-        restore_host.run_recorded_step("verify", machine, state)
+        restore_host.run_step_and_record_phase("verify", machine, state)
     assert machine.save_state.call_args.args[0].phase == restore_state.RESTORING
     assert not plan_restore(
         [restore_state.MemberFacts("a", machine.save_state.call_args.args[0])], state.request

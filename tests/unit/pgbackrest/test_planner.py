@@ -47,7 +47,7 @@ def branched(first, *, targeted=False, history=True):
 
 
 def plan(found, kind="latest", value="", members=(), version="17", **options):
-    target = recovery.parse_recovery_target(kind, recovery.format_time(value) if kind == "time" else value)
+    target = recovery.parse_recovery_target(kind, recovery.format_recovery_time(value) if kind == "time" else value)
     return recovery.plan_recovery(
         found, recovery.RecoveryRequest(target, **options), version=version, now=9999, members=members
     )

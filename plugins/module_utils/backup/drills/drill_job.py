@@ -61,14 +61,14 @@ def run_drills(drills: Mapping[str, Drill], context: BackupContext, job: BackupJ
             context.backup_dir, build_verification_record(item, job.name, clock.format_current_time())
         )
     failed = [
-        f"{item.engine} {item.label}: {_describe_failures(item)}" for item in result if not _has_drill_passed(item)
+        f"{item.engine} {item.label}: {_describe_failed_checks(item)}" for item in result if not _has_drill_passed(item)
     ]
     if failed or missing:
         raise OperationError("Verification failed: " + "; ".join(text.rstrip(".") for text in (*failed, *missing)))
     labels: dict[str, list[str]] = {}
     for item in result:
         labels.setdefault(item.engine, []).append(item.label)
-    return JobResult("verified " + ", ".join(_describe_result(item) for item in result), labels)
+    return JobResult("verified " + ", ".join(_describe_verified_backup(item) for item in result), labels)
 
 
 def build_verification_record(result: DrillResult, drill: str, moment: str) -> VerificationRecord:
@@ -90,11 +90,11 @@ def _has_drill_passed(result: DrillResult) -> bool:
     return bool(result.checks) and all(check.ok for check in result.checks)
 
 
-def _describe_failures(result: DrillResult) -> str:
+def _describe_failed_checks(result: DrillResult) -> str:
     return (
         ", ".join(f"{check.name} ({check.detail})" for check in result.checks if not check.ok) or "nothing was checked"
     )
 
 
-def _describe_result(result: DrillResult) -> str:
+def _describe_verified_backup(result: DrillResult) -> str:
     return f"{result.engine} {result.label} from {result.repository} (restored in {result.rto or 0:.1f} s)"

@@ -72,7 +72,7 @@ def _load_and_verify_backup(backup: store.StoredBackup, repository: str, rto: fl
             source = TemporaryServer(backup.path, shard, backup.manifest.kind, ConnectionOptions())
             try:
                 with contextlib.closing(source.connect()) as client:
-                    source.await_data_loaded(client, None)
+                    source.wait_until_data_loaded(client, None)
                     rto += time.monotonic() - start
                     checks += _verify_shard(source, client, shard, backup.manifest.kind)
             finally:

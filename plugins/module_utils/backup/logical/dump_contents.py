@@ -78,7 +78,7 @@ def parse_toc(text: str, roles: Collection[str] = (), schemas: Collection[str] =
 
 
 @dataclass(frozen=True)
-class RestorePasses:
+class TocEntriesByRestorePass:
     """The lines of `pg_restore --list`, grouped by restore pass."""
 
     # Schemas, extensions, and PostGIS's coordinate systems, which a column definition can refer to.
@@ -90,9 +90,9 @@ class RestorePasses:
     cron: list[str] = field(default_factory=list)
 
 
-def group_by_restore_pass(text: str) -> RestorePasses:
+def group_by_restore_pass(text: str) -> TocEntriesByRestorePass:
     """Assign each entry of `pg_restore --list` to one pass, preserving their order."""
-    passes = RestorePasses()
+    passes = TocEntriesByRestorePass()
     entries = [(match[0], match[1]) for match in re.finditer(r"^\d+; \d+ \d+ (.*)$", text, re.MULTILINE)]
     has_cron = any(entry.startswith("EXTENSION - pg_cron ") for _line, entry in entries)
     # Without the extension, an application can create a schema with the same name, which the superuser must not load.

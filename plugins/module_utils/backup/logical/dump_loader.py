@@ -47,7 +47,9 @@ class TargetServer:
     context: BackupContext
     client: SqlClient
 
-    def run(self, program: str, database: str, *options: str, given: str | None = None, **settings: str | None) -> str:
+    def run_client_program(
+        self, program: str, database: str, *options: str, given: str | None = None, **settings: str | None
+    ) -> str:
         """Run pg_dump or pg_restore, with changes to the session settings."""
         path = logical_backup.get_program_path(self.context, program)
         arguments = self.client.build_cli_arguments(database, "--dbname", **settings)
@@ -68,7 +70,7 @@ class TargetServer:
         run_program(command, environment=self.client.environment, given=script, what=f"Loading tables into {database}")
 
     @contextlib.contextmanager
-    def use_application_login(self, database: str, scope: unprivileged.TemporaryRoleScope) -> Iterator[TargetServer]:
+    def log_in_as_temporary_role(self, database: str, scope: unprivileged.TemporaryRoleScope) -> Iterator[TargetServer]:
         """Yield this server with a limited login. Loading rows runs the application's checks and generated columns."""
         with unprivileged.create_temporary_login(self.client, database, scope) as client:
             yield replace(self, client=client)
@@ -145,7 +147,7 @@ def _require_roles_exist(known: set[str], dump: Dump) -> None:
         )
 
 
-def _suffix_database_name(name: str, suffix: str) -> str:
+def _append_database_name_suffix(name: str, suffix: str) -> str:
     """Return a database name that ends with `suffix`. If PostgreSQL truncated it, it could name the original database."""
     if len((name + suffix).encode()) > _NAME_BYTES:
         suffix = f"_{hashlib.sha256(name.encode()).hexdigest()[:8]}{suffix}"
@@ -157,7 +159,7 @@ def _restore_to_temporary_database(
     server: TargetServer, desired: RestoreRequest, dump: Dump, into: str
 ) -> Iterator[str]:
     """Restore the dump into a temporary database and yield its name. The database is dropped unless the block renames it."""
-    name = _suffix_database_name(into, "_restoring")
+    name = _append_database_name_suffix(into, "_restoring")
     # A database with this name can only be left over from an interrupted run.
     server.client.execute(f"DROP DATABASE IF EXISTS {quote_identifier(name)} WITH (FORCE)")
     server.client.execute(build_create_database_sql(name, dump.properties))
@@ -190,7 +192,7 @@ def _restore_toc_entries(
 ) -> None:
     if entries:
         arguments = ["--exit-on-error", "--use-list=/dev/stdin", *options, dump.directory]
-        server.run("pg_restore", database, *arguments, given="\n".join(entries) + "\n", **settings)
+        server.run_client_program("pg_restore", database, *arguments, given="\n".join(entries) + "\n", **settings)
 
 
 def _split_toc_by_owner(
@@ -214,7 +216,7 @@ def _restore_database(server: TargetServer, dump: Dump, database: str, jobs: int
     restore(others, "--section=data", f"--jobs={jobs}")
     for owner, lines in rows.items():
         scope = unprivileged.TemporaryRoleScope(f"pg_get_userbyid(relowner) = {quote_literal(owner)}", ["INSERT"])
-        with server.use_application_login(database, scope) as application:
+        with server.log_in_as_temporary_role(database, scope) as application:
             _restore_toc_entries(application, dump, database, lines, f"--jobs={jobs}")
     restore(others, "--section=post-data", f"--jobs={jobs}")
     if schema:
@@ -240,7 +242,7 @@ def _start_job_schedulers(server: TargetServer, dump: Dump, database: str) -> li
 
 def _swap_databases(server: TargetServer, name: str, into: str, exists: bool) -> str:
     """Atomically swap in the restored database. Return the new name of the previous database, if any."""
-    kept = _suffix_database_name(into, f"_before_{clock.get_utc_time():%Y%m%dT%H%M%S}") if exists else ""
+    kept = _append_database_name_suffix(into, f"_before_{clock.get_utc_time():%Y%m%dT%H%M%S}") if exists else ""
     renames = [f"ALTER DATABASE {quote_identifier(into)} RENAME TO {quote_identifier(kept)}"] if exists else []
     renames.append(f"ALTER DATABASE {quote_identifier(name)} RENAME TO {quote_identifier(into)}")
     names = f"({quote_literal(name)}, {quote_literal(into)})"
@@ -284,7 +286,7 @@ def _load_data_only(server: TargetServer, dump: Dump, into: str, exists: bool, c
             server, dump, into, [*entries.extensions, *entries.catalog, *entries.main, *entries.cron]
         )
         options = ["--data-only", "--single-transaction"]
-        with server.use_application_login(
+        with server.log_in_as_temporary_role(
             into, unprivileged.TemporaryRoleScope(relations, ["INSERT"], may_disable_triggers=True)
         ) as application:
             lines = [line for lines in rows.values() for line in lines]
@@ -340,7 +342,7 @@ def _load_tables(
     with _restore_to_temporary_database(server, desired, dump, f"{into}_tables") as name:
         _reject_omitted_partitions(server, name, desired.tables)
         selected = [f"--table={quote_table(table)}" for table in desired.tables]
-        text = server.run("pg_dump", name, *selected)
+        text = server.run_client_program("pg_dump", name, *selected)
         owner = _query_table_owner(server, name, desired.tables)
         for schema in sorted({split_table_name(table)[0] for table in desired.tables}):
             authorization = quote_identifier(_query_schema_owner(server, name, schema))
@@ -355,7 +357,7 @@ def _load_tables(
             f"ALTER TABLE {quote_table(table)} SET SCHEMA {quote_identifier(kept)};\n" for table in existing
         )
         try:
-            with server.use_application_login(
+            with server.log_in_as_temporary_role(
                 into, unprivileged.TemporaryRoleScope(privileges=(), role=owner)
             ) as application:
                 application.run_dump_script(moves + text, into)

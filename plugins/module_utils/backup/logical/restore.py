@@ -42,7 +42,7 @@ def run_restore(context: BackupContext, request: RestoreRequest, check: bool = F
     directory = os.path.join(dump.path, logical_backup.DUMP)
     loaded = load_dump(server, request, directory, dump.manifest.extras.get("properties") or {}, check)
     unlogged = dump.manifest.extras.get("unlogged") or []
-    warnings = [*loaded.get("warnings", ()), *_warn_about_unlogged_tables(request, unlogged, "a dump from a replica")]
+    warnings = [*loaded.get("warnings", ()), *_list_unlogged_table_warnings(request, unlogged, "a dump from a replica")]
     return {**done, **loaded, "warnings": warnings}
 
 
@@ -111,12 +111,12 @@ def _restore_physical_backup(
         warnings = [
             *plan.warnings,
             *loaded.get("warnings", ()),
-            *_warn_about_unlogged_tables(request, unlogged, "a physical backup"),
+            *_list_unlogged_table_warnings(request, unlogged, "a physical backup"),
         ]
         return {**done, **loaded, "seconds": round(instance.restore_seconds, 1), "warnings": warnings}
 
 
-def _warn_about_unlogged_tables(request: RestoreRequest, unlogged: Sequence[str], source: str) -> list[str]:
+def _list_unlogged_table_warnings(request: RestoreRequest, unlogged: Sequence[str], source: str) -> list[str]:
     """Return a warning if any unlogged tables will be restored empty."""
     tables = ", ".join(table for table in unlogged if not request.tables or table in request.tables)
     warning = (

@@ -135,7 +135,7 @@ def restore_instance(
         _restore_files(context, arguments, directory, instance.data_dir)
         _write_server_config(instance)
         _start_server(instance, timeout)
-        _await_recovery(instance, timeout)
+        _wait_for_recovery(instance, timeout)
         yield replace(instance, restore_seconds=time.monotonic() - begun)
     finally:
         remove_instance(directory, bin_dir)
@@ -196,7 +196,7 @@ def _start_server(instance: TemporaryInstance, timeout: float) -> None:
         ) from error
 
 
-def _await_recovery(instance: TemporaryInstance, timeout: float) -> None:
+def _wait_for_recovery(instance: TemporaryInstance, timeout: float) -> None:
     """Wait until the server has finished recovery. Raises OperationError with the end of its log."""
     for _attempt in poll(timeout, 0.25):
         try:

@@ -65,7 +65,7 @@ def collect_catalog(context: BackupContext, deep: bool = False) -> CatalogSnapsh
                 repositories[target.name] = str(error)
     return replace(
         base,
-        entries=backup_catalog.attach_verifications(entries, verifications),
+        entries=backup_catalog.attach_drill_results(entries, verifications),
         repositories=repositories,
         verification_errors=faults,
     )
@@ -209,7 +209,7 @@ def read_last_job_result(context: BackupContext, name: str) -> dict[str, Any] | 
     return state
 
 
-def select_finished_result(last: Mapping[str, Any] | None) -> Mapping[str, Any] | None:
+def select_last_finished_run(last: Mapping[str, Any] | None) -> Mapping[str, Any] | None:
     """Return a job's last result if that run has ended. While it is in progress, return the failure that preceded it, if any."""
     return last.get("previous") if last and last.get("state") == "running" else last
 
@@ -242,7 +242,7 @@ def check_backup_health(
     for job in job_statuses:
         result += _check_job_health(job, moment)
         if job.get("kind") == "logical":
-            result += _check_failing_dump_jobs(job, limits.get("logical", BackupAgeLimits()).valid, moment)
+            result += _check_overdue_dump_job(job, limits.get("logical", BackupAgeLimits()).valid, moment)
     return result
 
 
@@ -262,9 +262,9 @@ def _check_repositories(snapshot: CatalogSnapshot, *, is_backup_running: bool) -
             yield finding
 
 
-def _check_failing_dump_jobs(job: Mapping[str, Any], limit: float, moment: float) -> list[Finding]:
+def _check_overdue_dump_job(job: Mapping[str, Any], limit: float, moment: float) -> list[Finding]:
     """Report a dump job that fails beyond the age limit. In the catalog, a failing database looks the same as a dropped one."""
-    outcome = select_finished_result(job["last"])
+    outcome = select_last_finished_run(job["last"])
     if not (limit and outcome) or outcome.get("ok"):
         return []
     span = moment - (
@@ -295,7 +295,7 @@ def _check_job_health(job: Mapping[str, Any], moment: float) -> Iterator[Finding
         actual = f"the job was due at {when} but has never run"
         remedy = f"Start the job with {start}. A missed first run is not retried."
         yield Finding("backup_job_never_ran", "warning", name, actual, "the job runs on schedule", remedy)
-    elif (outcome := select_finished_result(last)) and not outcome.get("ok"):
+    elif (outcome := select_last_finished_run(last)) and not outcome.get("ok"):
         actual, remedy = " ".join(str(outcome.get("message", "")).split())[:400], f"Fix the cause, then run {start}."
         yield Finding("backup_job_failed", "warning", name, actual, "a successful run", remedy)
 
@@ -307,7 +307,7 @@ def render_host_metrics(
     ended = [
         {"name": job["name"], "ok": outcome["ok"], "end": manifests.parse_timestamp(outcome["end"])}
         for job in job_statuses
-        if (outcome := select_finished_result(job["last"])) and outcome.get("end")
+        if (outcome := select_last_finished_run(job["last"])) and outcome.get("end")
     ]
     up = {name: not problem for name, problem in snapshot.repositories.items()}
     return exposed.render_metrics(

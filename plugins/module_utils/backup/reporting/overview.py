@@ -18,7 +18,7 @@ def build_report(context: BackupContext, deep: bool = False) -> dict[str, Any]:
     return {
         "cluster": context.cluster,
         "time": clock.format_current_time(),
-        "backups": [backup_catalog.entry_to_dict(entry) for entry in snapshot.entries],
+        "backups": [backup_catalog.serialize_catalog_entry(entry) for entry in snapshot.entries],
         "repositories": dict(snapshot.repositories),
         "jobs": job_statuses,
         "findings": [finding.__dict__ for finding in collector.check_backup_health(context, snapshot, job_statuses)],
@@ -36,8 +36,8 @@ def summarize_latest_backups(context: BackupContext, snapshot: collector.Catalog
         result.append(
             {
                 "engine": engine,
-                "good": backup_catalog.entry_to_dict(good) if good else None,
-                "proved": backup_catalog.entry_to_dict(verified) if verified else None,
+                "good": backup_catalog.serialize_catalog_entry(good) if good else None,
+                "proved": backup_catalog.serialize_catalog_entry(verified) if verified else None,
                 "window": _format_recovery_window(snapshot) if engine == backup_catalog.POSTGRESQL else None,
                 "count": sum(entry.good for entry in snapshot.entries if entry.engine == engine),
             }
@@ -47,4 +47,4 @@ def summarize_latest_backups(context: BackupContext, snapshot: collector.Catalog
 
 def _format_recovery_window(snapshot: collector.CatalogSnapshot) -> list[str] | None:
     window = snapshot.window
-    return [recovery.format_time(window.start), recovery.format_time(window.end)] if window else None
+    return [recovery.format_recovery_time(window.start), recovery.format_recovery_time(window.end)] if window else None

@@ -114,7 +114,7 @@ def _check_date_time_field(name: str, text: str) -> None:
         if slash and not _is_repeat_interval(step, name):
             raise OperationError(f"step {step!r} in the {name} field is not a positive number")
         ends = value.split("..")
-        numbers = [_parse_number(end, name) for end in ends]
+        numbers = [_parse_field_number(end, name) for end in ends]
         if len(numbers) > 2 or not all(low <= number <= high for number in numbers):
             raise OperationError(f"the {name} {value!r} is not in {low}..{high}")
         if numbers[-1] < numbers[0]:
@@ -128,7 +128,7 @@ def _is_repeat_interval(text: str, name: str) -> bool:
     return bool(re.fullmatch(pattern, text)) and float(text) > 0
 
 
-def _parse_number(text: str, name: str) -> float:
+def _parse_field_number(text: str, name: str) -> float:
     pattern = r"\d{1,2}(\.\d+)?" if name == "second" else r"\d{1,4}"
     if not re.fullmatch(pattern, text):
         raise OperationError(f"{text!r} is not a valid {name}")

@@ -139,9 +139,9 @@ def parse_job(entry: Mapping[str, Any], where: str = "job") -> BackupJob:
             f"{where}: unknown key {', '.join(unknown)}; choose from {', '.join(BackupJob.__dataclass_fields__)}"
         )
     values = {key: value for key, value in entry.items() if value is not None}
-    _check_option_type(f"{where}: kind", values.get("kind"), KINDS)
+    _validate_option_value(f"{where}: kind", values.get("kind"), KINDS)
     for key, allowed in _ALLOWED_VALUES.items():
-        _check_option_type(f"{where}: {key}", values.get(key, getattr(BackupJob, key)), allowed)
+        _validate_option_value(f"{where}: {key}", values.get(key, getattr(BackupJob, key)), allowed)
     if not isinstance(values.get("persistent", True), bool):
         raise OperationError(f"{where}: persistent is {values['persistent']!r}; expected true or false")
     values["calendar"] = _parse_calendar(where, values.get("calendar"))
@@ -183,11 +183,11 @@ def _parse_options(where: str, kind: str, options: object) -> dict[str, Any]:
     if kind == "pgbackrest" and "type" not in options:
         raise OperationError(f"{where}: options.type is required and must be full, diff or incr")
     for key, value in options.items():
-        _check_option_type(f"{where}: options.{key}", value, allowed[key], (kind, key) in _LISTS)
+        _validate_option_value(f"{where}: options.{key}", value, allowed[key], (kind, key) in _LISTS)
     return dict(options)
 
 
-def _check_option_type(where: str, value: object, expected: Any, is_list: bool = False) -> None:
+def _validate_option_value(where: str, value: object, expected: Any, is_list: bool = False) -> None:
     if expected is list or is_list:
         if not isinstance(value, list) or not value or not all(isinstance(item, str) for item in value):
             raise OperationError(f"{where} is {value!r}; expected a list of strings")

@@ -126,18 +126,18 @@ def derive_retention_series(manifest: Manifest) -> str:
     return "/".join([manifest.engine, manifest.kind, *(text for text in named if isinstance(text, str) and text)])
 
 
-def attach_verifications(entries: Iterable[CatalogEntry], records: Iterable[VerificationRecord]) -> list[CatalogEntry]:
+def attach_drill_results(entries: Iterable[CatalogEntry], records: Iterable[VerificationRecord]) -> list[CatalogEntry]:
     """Return the entries with their drill results, newest first. Each copy of a backup has a separate result."""
     ordered = sorted(records, key=lambda verification: parse_timestamp(verification.proved))
     rehearsals = {(POSTGRESQL, one.label): f"{one.drill}: {one.verdict}" for one in ordered if one.engine == UPGRADE}
     result = [
-        replace(_attach_latest_verification(entry, ordered), rehearsal=rehearsals.get((entry.engine, entry.label), ""))
+        replace(_attach_latest_drill_result(entry, ordered), rehearsal=rehearsals.get((entry.engine, entry.label), ""))
         for entry in entries
     ]
     return sorted(result, key=lambda entry: (-entry.end, entry.engine, entry.label, entry.repository))
 
 
-def _attach_latest_verification(entry: CatalogEntry, oldest_first: Sequence[VerificationRecord]) -> CatalogEntry:
+def _attach_latest_drill_result(entry: CatalogEntry, oldest_first: Sequence[VerificationRecord]) -> CatalogEntry:
     """Return the entry updated with its latest drill result."""
     for record in reversed(oldest_first):
         if (record.engine, record.label) == (entry.engine, entry.label) and record.repository in ("", entry.repository):
@@ -175,7 +175,7 @@ def find_failed_drill(entries: Sequence[CatalogEntry], engine: str) -> CatalogEn
     return None
 
 
-def _find_stalest_latest_backup(entries: Sequence[CatalogEntry], engine: str) -> CatalogEntry | None:
+def _find_backup_for_age_limit(entries: Sequence[CatalogEntry], engine: str) -> CatalogEntry | None:
     """Return the backup that the age limit applies to: for pgBackRest, the latest one in the repository that is furthest behind."""
     if engine != POSTGRESQL:
         return find_last_valid_backup(entries, engine)
@@ -196,7 +196,7 @@ def check_backups_per_engine(
 def _check_engine_backups(
     entries: Sequence[CatalogEntry], engine: str, limit: BackupAgeLimits, now: float
 ) -> Iterator[Finding]:
-    good, verified = _find_stalest_latest_backup(entries, engine), find_last_verified_backup(entries, engine)
+    good, verified = _find_backup_for_age_limit(entries, engine), find_last_verified_backup(entries, engine)
     if limit.valid and (good is None or now - good.end > limit.valid):
         yield Finding(
             "backup_overdue",
@@ -248,7 +248,7 @@ def format_age(span: float) -> str:
     return f"{span / 86_400:.0f} days"
 
 
-def entry_to_dict(entry: CatalogEntry) -> dict[str, Any]:
+def serialize_catalog_entry(entry: CatalogEntry) -> dict[str, Any]:
     """Return an entry as a dictionary. Times are ISO 8601 strings, or None if unset."""
     content = asdict(entry)
     for name in ("start", "end", "expiry", "proved", "failed"):

@@ -45,7 +45,7 @@ def check_destinations(options: Options) -> list[Finding]:
     return [
         *(finding for entry in options["repositories"] for finding in _check_repository(entry, options)),
         *(finding for entry in options["offsite"] for finding in _check_offsite_target(entry, options)),
-        *(_check_backup_dir(options["cluster"]) if "deletion" in options["checks"] else ()),
+        *(_check_backup_dir_not_shared(options["cluster"]) if "deletion" in options["checks"] else ()),
     ]
 
 
@@ -58,16 +58,16 @@ def _check_repository(entry: command_options.RepositoryEntry, options: Options) 
     must_open = "kit" in checks or ("passphrases" in checks and desired != deployed)
     must_be_unused = "owners" in checks or ("deletion" in checks and is_local)
     if "deletion" in checks and is_local:
-        yield from _check_other_stanzas(entry, stanza)
+        yield from _check_repository_not_shared(entry, stanza)
     # A new host has no pgBackRest yet. It is checked before Patroni starts, and when the stanza is created.
     is_new = "kit" not in checks and not ("tls-server-auth=" in config and shutil.which("pgbackrest"))
     if is_new or not (must_open or must_be_unused):
         return
     with temporary_client.open_pgbackrest_runner(stanza, [entry]) as run:
         # Listing needs no passphrase, so this distinguishes an outage from a wrong passphrase.
-        outage = _capture_error(lambda: heartbeat.read_heartbeats(run, stanza, number))
+        outage = _call_and_return_error(lambda: heartbeat.read_heartbeats(run, stanza, number))
         if must_open:
-            verify = partial(_open_repository, run, stanza, number, is_required="kit" in checks)
+            verify = partial(_verify_repository_passphrase, run, stanza, number, is_required="kit" in checks)
             yield from _check_passphrase(where, checks, deployed, desired, outage=outage, verify=verify)
         if must_be_unused and not outage:
             yield from _check_destination_owner(
@@ -75,7 +75,7 @@ def _check_repository(entry: command_options.RepositoryEntry, options: Options) 
             )
 
 
-def _open_repository(run: catalog.CommandRunner, stanza: str, number: int, *, is_required: bool) -> None:
+def _verify_repository_passphrase(run: catalog.CommandRunner, stanza: str, number: int, *, is_required: bool) -> None:
     try:
         info = catalog.read_repository_info(run, stanza, number)
     except OperationError as error:
@@ -84,7 +84,7 @@ def _open_repository(run: catalog.CommandRunner, stanza: str, number: int, *, is
         raise OperationError(f"{catalog.NO_STANZA} '{stanza}'", "Check its location, and run site.yml")
 
 
-def _check_other_stanzas(entry: command_options.RepositoryEntry, stanza: str) -> Iterator[Finding]:
+def _check_repository_not_shared(entry: command_options.RepositoryEntry, stanza: str) -> Iterator[Finding]:
     with contextlib.suppress(FileNotFoundError):
         if others := sorted(set(os.listdir(f"{entry['path']}/backup")) - {stanza}):
             actual = f"{entry['path']} also contains backups of {', '.join(others)}"
@@ -92,7 +92,7 @@ def _check_other_stanzas(entry: command_options.RepositoryEntry, stanza: str) ->
             yield Finding("backup_destination_shared", "critical", entry["name"], actual, "one cluster", remedy)
 
 
-def _check_backup_dir(cluster: str) -> Iterator[Finding]:
+def _check_backup_dir_not_shared(cluster: str) -> Iterator[Finding]:
     directory = contexts.load_backup_context(contexts.CONFIG).backup_dir if os.path.exists(contexts.CONFIG) else ""
     backups = (found for engine in manifest.ENGINES for found in store.list_backups(directory, engine))
     if directory and (others := sorted({found.manifest.cluster for found in backups if found.manifest} - {cluster})):
@@ -114,7 +114,7 @@ def _check_offsite_target(entry: Options, options: Options) -> Iterator[Finding]
     if checks == ["passphrases"] and _get_destination_secret(entry) == deployed:
         return
     target = offsite.OffsiteTarget(context, entry)
-    outage = _capture_error(lambda: offsite.list_target_root(target))
+    outage = _call_and_return_error(lambda: offsite.list_names_under_prefix(target))
     # Unlike pgBackRest, rclone works with a wrong passphrase, so a deployed one may be wrong too.
     if target.encrypted or "kit" in checks or _get_destination_secret(entry) != deployed:
         verify = partial(offsite.verify_target_secret, target)
@@ -144,7 +144,7 @@ def _check_passphrase(
         subject = "the controller's passphrase" if deployed == desired else "a passphrase that is not yet deployed"
         actual = f"{subject} cannot be verified, because the destination is unreachable: {outage}"
         remedy = "Make the destination reachable, and check its settings and passphrase on the controller"
-    elif error := _capture_error(verify):
+    elif error := _call_and_return_error(verify):
         actual = f"the controller's passphrase does not open the backups: {error.problem}"
         remedy = error.remedy or RECOVERY_REMEDY
     elif "kit" in checks and desired != deployed:
@@ -159,11 +159,11 @@ def _check_passphrase(
 
 def _check_destination_owner(where: str, verify: Callable[[], object]) -> Iterator[Finding]:
     # An error without a remedy is an outage, which backup_repository_unreachable reports.
-    if (error := _capture_error(verify)) and error.remedy:
+    if (error := _call_and_return_error(verify)) and error.remedy:
         yield Finding("backup_destination_shared", "critical", where, error.problem, "one cluster", f"{error.remedy}.")
 
 
-def _capture_error(action: Callable[[], object]) -> OperationError | None:
+def _call_and_return_error(action: Callable[[], object]) -> OperationError | None:
     try:
         action()
     except OperationError as error:

@@ -68,7 +68,7 @@ class OffsiteTarget:
         self.base = f"{_BASE}:{bucket}/{(declared.get('prefix') or context.cluster).strip('/')}"
         self._environment = _build_rclone_environment(declared, self.base)
 
-    def build_path(self, *parts: str) -> str:
+    def build_rclone_path(self, *parts: str) -> str:
         """Return the rclone path of a location in this target."""
         root = f"{_CRYPT}:" if self.encrypted else f"{self.base}/"
         return root + "/".join(parts)
@@ -91,7 +91,7 @@ class OffsiteTarget:
     def list_files(self, engine: str) -> dict[str, dict[str, int]]:
         """Return the sizes of an engine's files, by label and path. Raises OperationError."""
         files: dict[str, dict[str, int]] = {}
-        for entry in _list_remote_directory(self, self.build_path(engine), "--recursive", "--files-only"):
+        for entry in _list_remote_directory(self, self.build_rclone_path(engine), "--recursive", "--files-only"):
             label, _slash, path = entry["Path"].partition("/")
             sizes = files.setdefault(label, {})
             if path != HMAC_FILE:
@@ -107,9 +107,11 @@ class OffsiteTarget:
             if self._context.user:
                 set_permissions(directory, mode=0o700, uid=pwd.getpwnam(self._context.user).pw_uid)
             only_manifests = f"--include=/*/{manifests.FILE_NAME}"
-            self.run_rclone("copy", only_manifests, self.build_path(engine), directory, seconds=LIST_SECONDS)
+            self.run_rclone("copy", only_manifests, self.build_rclone_path(engine), directory, seconds=LIST_SECONDS)
             return [
-                _inspect_offsite_backup(engine, label, self.build_path(engine, label), sizes, f"{directory}/{label}")
+                _inspect_offsite_backup(
+                    engine, label, self.build_rclone_path(engine, label), sizes, f"{directory}/{label}"
+                )
                 for label, sizes in sorted(listed.items())
                 if manifests.is_backup_label(label)
             ]
@@ -121,7 +123,7 @@ class OffsiteTarget:
 
     def upload_backup(self, engine: str, label: str, directory: str) -> None:
         """Upload a backup's files, verify them, and then upload its manifest. Raises OperationError."""
-        destination = self.build_path(engine, label)
+        destination = self.build_rclone_path(engine, label)
         without = f"--exclude=/{{{manifests.FILE_NAME},{HMAC_FILE}}}"
         # sync overwrites leftovers from an interrupted run or from another backup with the same label.
         self.run_rclone("sync", without, "--checksum", directory, destination)
@@ -145,14 +147,14 @@ class OffsiteTarget:
         """Delete a copy, starting with its manifest so that a partial copy is never listed. Raises OperationError."""
         if not manifests.is_backup_label(label):
             raise ValueError(f"{label!r} is not a label")
-        self.run_rclone("deletefile", f"{self.build_path(engine, label)}/{manifests.FILE_NAME}")
-        self.run_rclone("purge", self.build_path(engine, label))
+        self.run_rclone("deletefile", f"{self.build_rclone_path(engine, label)}/{manifests.FILE_NAME}")
+        self.run_rclone("purge", self.build_rclone_path(engine, label))
 
     def remove_incomplete_copies(self, engine: str, keep: Collection[str]) -> None:
         """Delete the copies that have no manifest, except for those in keep. Raises OperationError."""
         for label, sizes in self.list_files(engine).items():
             if manifests.is_backup_label(label) and manifests.FILE_NAME not in sizes and label not in keep:
-                self.run_rclone("purge", self.build_path(engine, label))
+                self.run_rclone("purge", self.build_rclone_path(engine, label))
 
     def download_backup(self, engine: str, label: str, backup_dir: str, *, trust: bool = False) -> str:
         """Download a copy, verify its checksums and return its local path. Raises OperationError.
@@ -164,7 +166,7 @@ class OffsiteTarget:
             raise OperationError(f"{final} already exists")
         partial = final + manifests.PARTIAL
         create_directories(partial, 0o750)
-        self.run_rclone("copy", "--checksum", self.build_path(engine, label), partial)
+        self.run_rclone("copy", "--checksum", self.build_rclone_path(engine, label), partial)
         signature = _read_and_delete_file(os.path.join(partial, HMAC_FILE))
         backup = store.inspect_backup_directory(partial, engine, label, deep=True)
         if backup.problems:
@@ -194,7 +196,7 @@ def _list_remote_directory(target: OffsiteTarget, path: str, *options: str) -> l
         raise
 
 
-def list_target_root(target: OffsiteTarget) -> list[str]:
+def list_names_under_prefix(target: OffsiteTarget) -> list[str]:
     """Return the names directly under a target's prefix, without decrypting them. Raises OperationError."""
     return [entry["Name"] for entry in _list_remote_directory(target, target.base)]
 
@@ -204,24 +206,24 @@ def verify_target_secret(target: OffsiteTarget) -> None:
     remedy = "Restore its secret from the recovery kit or with recover_secrets.yml, or start over with a new prefix"
     if target.encrypted:
         # rclone skips the names that it cannot decrypt, so with a wrong passphrase the target appears to be empty.
-        is_used = any(map(_ENCRYPTED_NAME.fullmatch, list_target_root(target)))
+        is_used = any(map(_ENCRYPTED_NAME.fullmatch, list_names_under_prefix(target)))
         if is_used and not any(
-            entry["Name"] in manifests.ENGINES for entry in _list_remote_directory(target, target.build_path())
+            entry["Name"] in manifests.ENGINES for entry in _list_remote_directory(target, target.build_rclone_path())
         ):
             raise OperationError(f"The copies in {target.name} were encrypted with a different passphrase", remedy)
         return
-    engines = [engine for engine in list_target_root(target) if engine in manifests.ENGINES]
+    engines = [engine for engine in list_names_under_prefix(target) if engine in manifests.ENGINES]
     listed = (
         (engine, entry["Path"])
         for engine in engines
-        for entry in _list_remote_directory(target, target.build_path(engine), "-R")
+        for entry in _list_remote_directory(target, target.build_rclone_path(engine), "-R")
     )
     signed = sorted((os.path.dirname(path), engine) for engine, path in listed if path.endswith(f"/{HMAC_FILE}"))
     # The newest copy may be incomplete or modified.
     for label, engine in signed[:-4:-1]:
         with suppress(OperationError):
             text, digest = (
-                target.run_rclone("cat", target.build_path(engine, label, name), seconds=LIST_SECONDS)
+                target.run_rclone("cat", target.build_rclone_path(engine, label, name), seconds=LIST_SECONDS)
                 for name in (manifests.FILE_NAME, HMAC_FILE)
             )
             if digest == _compute_manifest_hmac(target.digest_key, engine, text.encode()):
@@ -240,7 +242,7 @@ def require_target_ownership(
     take_over states that the owner's heartbeats have stopped. A recorded owner must have written them to a repository of this cluster.
     """
     location = target.base.partition(":")[2]
-    if OWNER_FILE not in list_target_root(target):
+    if OWNER_FILE not in list_names_under_prefix(target):
         # Release 0.3 wrote no such file. The cluster that uploaded the copies has at least one of the originals.
         copies = [copy for engine in manifests.ENGINES for copy in target.list_backups(engine) if copy.manifest]
         names = {copy.manifest.cluster for copy in copies if copy.manifest}

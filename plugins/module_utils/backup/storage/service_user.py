@@ -84,8 +84,8 @@ def _prepare_directories(context: BackupContext) -> None:
     # The first process to use this directory after boot created it with root's umask.
     set_permissions(os.path.dirname(RUN_DIR), mode=0o755)
     for name in LOCKS:
-        _ensure_file(os.path.join(contexts.LOCKS, f"{name}.lock"), user)
-    _ensure_directory(RUN_DIR, user.pw_uid, user.pw_gid)
+        _create_owned_file(os.path.join(contexts.LOCKS, f"{name}.lock"), user)
+    _create_owned_directory(RUN_DIR, user.pw_uid, user.pw_gid)
     create_directories(context.state_dir)
     chown_tree(context.state_dir, user.pw_uid, user.pw_gid)
     # A full or missing disk should fail only the jobs that need it. Those jobs record their own errors.
@@ -101,13 +101,13 @@ def _chown_backup_store(context: BackupContext, user: pwd.struct_passwd) -> None
         return
     for name in DIRECTORIES:
         chown_tree(
-            _ensure_directory(os.path.join(context.backup_dir, name), user.pw_uid, user.pw_gid),
+            _create_owned_directory(os.path.join(context.backup_dir, name), user.pw_uid, user.pw_gid),
             user.pw_uid,
             user.pw_gid,
         )
-    _ensure_file(os.path.join(context.backup_dir, store.DELETIONS), user)
+    _create_owned_file(os.path.join(context.backup_dir, store.DELETIONS), user)
     if context.config.get("postgresql"):
-        _ensure_directory(
+        _create_owned_directory(
             os.path.join(context.backup_dir, SERVERS_DIRECTORY), _look_up_user(POSTGRES).pw_uid, user.pw_gid
         )
 
@@ -118,14 +118,14 @@ def _symlink_metrics_file(context: BackupContext, user: pwd.struct_passwd) -> No
         return
     # The exporter reports a dangling symlink as an error.
     with run_as_user(user.pw_name):
-        _ensure_file(path, user, 0o644)
+        _create_owned_file(path, user, 0o644)
     create_directories(os.path.dirname(link))
     temporary = f"{link}.{os.getpid()}"
     os.symlink(path, temporary)
     os.replace(temporary, link)
 
 
-def _ensure_directory(path: str, uid: int, gid: int) -> str:
+def _create_owned_directory(path: str, uid: int, gid: int) -> str:
     """Set a directory's owner and return its real path. Root owns the parent, so a symlink to another disk is safe to follow."""
     with contextlib.suppress(FileExistsError):
         os.mkdir(path, 0o700)
@@ -134,6 +134,6 @@ def _ensure_directory(path: str, uid: int, gid: int) -> str:
     return real
 
 
-def _ensure_file(path: str, user: pwd.struct_passwd, mode: int = 0o600) -> None:
+def _create_owned_file(path: str, user: pwd.struct_passwd, mode: int = 0o600) -> None:
     os.close(os.open(path, os.O_RDONLY | os.O_CREAT | os.O_NOFOLLOW, mode))
     set_permissions(path, mode=mode, uid=user.pw_uid, gid=user.pw_gid)

@@ -77,11 +77,11 @@ class ShardDownloader:
         return self
 
     def __exit__(self, *_details: object) -> None:
-        self._close()
+        self._close_streams()
         self._pool.shutdown()
         self._note.__exit__()
 
-    def await_snapshots(self) -> None:
+    def wait_for_snapshots(self) -> None:
         """Wait until all snapshots have been received. Later writes keep streaming. Raises the first error."""
         for event in self._copied.values():
             event.wait()
@@ -92,7 +92,7 @@ class ShardDownloader:
         """Set the replication offset at which each stream ends."""
         self._end_offsets.update(ends)
 
-    def await_files(self) -> dict[str, list[ReceivedFile]]:
+    def wait_for_files(self) -> dict[str, list[ReceivedFile]]:
         """Wait for all downloads and return each shard's files, RDB file first. Raises the first error."""
         files = {}
         for name, job in self._jobs.items():
@@ -102,7 +102,7 @@ class ShardDownloader:
                 raise self._errors[0] from error
         return files
 
-    def _close(self) -> None:
+    def _close_streams(self) -> None:
         for stream in self._streams.values():
             stream.close()
 
@@ -111,13 +111,13 @@ class ShardDownloader:
             return self._receive_files(name, self._streams[name])
         except BaseException as error:
             self._errors.append(error)
-            self._close()
+            self._close_streams()
             raise
         finally:
             self._copied[name].set()
 
     def _receive_files(self, name: str, stream: ReplicaStream) -> list[ReceivedFile]:
-        size = stream.await_snapshot_size()
+        size = stream.wait_for_snapshot_size()
         self._space.reserve_bytes(size)
         if not self._follow:
             return [

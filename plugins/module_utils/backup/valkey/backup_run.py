@@ -174,7 +174,7 @@ class _KeySampler:
             )
         return ConsistencyPoint(moment, shards)
 
-    def select_keys(
+    def select_sample_keys(
         self, sources: Sequence[BackupSource], servers: Mapping[str, ServerInfo]
     ) -> dict[str, list[SampleKeyCandidate]]:
         """Select a few small keys from each shard, spread over as many databases as possible."""
@@ -188,7 +188,11 @@ class _KeySampler:
         )
         names = {
             where: sorted(
-                {(n, _encode_reply(key)) for n, [key] in zip(picks[where], keys, strict=True) if key is not None}
+                {
+                    (n, _convert_reply_to_bytes(key))
+                    for n, [key] in zip(picks[where], keys, strict=True)
+                    if key is not None
+                }
             )
             for where, keys in random_keys.items()
         }
@@ -210,7 +214,7 @@ class _KeySampler:
             primaries[where].name: [
                 item
                 for item, [payload] in zip(items, dumps[where], strict=True)
-                if payload is not None and value_digest.has_no_field_expiry(_encode_reply(payload))
+                if payload is not None and value_digest.has_no_field_expiry(_convert_reply_to_bytes(payload))
             ]
             for where, items in small.items()
         }
@@ -258,7 +262,7 @@ def _resume_writes(fleet: ClientPool, primaries: Sequence[Endpoint]) -> None:
 
 
 class BackupSession:
-    """A backup in progress. await_source_nodes sets `servers` and `sources` for each attempt."""
+    """A backup in progress. wait_for_source_nodes sets `servers` and `sources` for each attempt."""
 
     def __init__(self, request: BackupRequest, options: ConnectionOptions) -> None:
         self.request = request
@@ -297,7 +301,7 @@ class BackupSession:
             servers.append({"node": primaries[where].primary.id, "endpoint": str(where), "settings": kept})
         return {"users": raise_on_error(next(iter(replies.values()))[0]), "servers": servers}
 
-    def await_source_nodes(self) -> ClusterView:
+    def wait_for_source_nodes(self) -> ClusterView:
         """Wait until the cluster can be backed up, choose the sources, and return the topology. Raises OperationError, ValkeyError."""
         deadline = Deadline(self.request.wait)
         while True:
@@ -327,7 +331,7 @@ class BackupSession:
         self.servers = {name: parse_server_info(infos[where]) for name, where in members.items() if where in infos}
         self.sources = backup_planning.select_source_nodes(view, self.servers, self.request.source)
         nodes = [source.node for source in self.sources]
-        busy = ", ".join(node.endpoint for node in nodes if _has_child_process(parse_info(infos[members[node.id]])))
+        busy = ", ".join(node.endpoint for node in nodes if _is_fork_in_progress(parse_info(infos[members[node.id]])))
         return view, f"a background save or AOF rewrite is already running on {busy}" if busy else ""
 
     @contextlib.contextmanager
@@ -343,16 +347,16 @@ class BackupSession:
 
     def start_snapshots(self, streams: Mapping[str, ReplicaStream]) -> ConsistencyPoint:
         """Start all snapshots during one write pause. Raises InconsistentBackupError, ValkeyError."""
-        chosen = self._sampler.select_keys(self.sources, self.servers)
+        chosen = self._sampler.select_sample_keys(self.sources, self.servers)
         forks: list[SnapshotStartPoint] = []
         with self._pause_writes() as elapsed:
             point = self._sampler.read_shard_states(self.sources, chosen)
             for source in self.sources:
                 if source.is_replica:
-                    self._await_replica_offset(source, point.shards[source.name].offset, elapsed)
+                    self._wait_for_replica_offset(source, point.shards[source.name].offset, elapsed)
                 streams[source.name].request_sync()
             for name, stream in streams.items():
-                begun = stream.await_snapshot_start(self.request.max_pause - elapsed())
+                begun = stream.wait_for_snapshot_start(self.request.max_pause - elapsed())
                 shard = point.shards[name]
                 at = elapsed() if begun else self.request.max_pause
                 forks.append(SnapshotStartPoint(shard.offset, stream.offset, shard.tracks_offset, at))
@@ -367,7 +371,7 @@ class BackupSession:
 
         publish is called with the offsets before writes resume, so that the downloads stop at the right position.
         """
-        chosen = self._sampler.select_keys(self.sources, self.servers)
+        chosen = self._sampler.select_sample_keys(self.sources, self.servers)
         with self._pause_writes() as elapsed:
             begin = elapsed()
             point = self._sampler.read_shard_states(self.sources, chosen)
@@ -387,7 +391,7 @@ class BackupSession:
         primaries = [self.get_endpoint(source.primary) for source in self.sources]
         return pause_writes(self.fleet, primaries, self.request.max_pause)
 
-    def _await_replica_offset(self, source: BackupSource, offset: int, elapsed: Callable[[], float]) -> None:
+    def _wait_for_replica_offset(self, source: BackupSource, offset: int, elapsed: Callable[[], float]) -> None:
         """Wait for a replica to reach the primary's offset. Any remaining lag is detected later from the snapshot offset."""
         client = self.fleet.get_client(self.get_endpoint(source.node))
         deadline = Deadline(self.request.max_pause / 2 - elapsed())
@@ -431,20 +435,20 @@ def _build_key_samples(
             continue
         key, sha256 = (
             item.key.decode("utf-8", "surrogateescape"),
-            value_digest.hash_value(item.kind, _encode_reply(value)),
+            value_digest.hash_value(item.kind, _convert_reply_to_bytes(value)),
         )
         samples.append(backup_planning.KeySample(key, item.kind, expires, sha256, item.database))
     return tuple(samples)
 
 
-def _encode_reply(reply: Any) -> Any:
+def _convert_reply_to_bytes(reply: Any) -> Any:
     """Convert the strings in a reply back to their original bytes."""
     if isinstance(reply, str):
         return reply.encode("utf-8", "surrogateescape")
-    return [_encode_reply(item) for item in reply] if isinstance(reply, list) else reply
+    return [_convert_reply_to_bytes(item) for item in reply] if isinstance(reply, list) else reply
 
 
-def _has_child_process(info: Mapping[str, str]) -> bool:
+def _is_fork_in_progress(info: Mapping[str, str]) -> bool:
     return any(info.get(name, "0") != "0" for name in CHILD_PROCESS_FIELDS)
 
 
@@ -477,7 +481,7 @@ def take_backup(request: BackupRequest, options: ConnectionOptions) -> Completed
 
 def _try_backup(session: BackupSession, attempt: int) -> CompletedBackup:
     """Attempt a backup. Raises InconsistentBackupError if another attempt may succeed."""
-    request, view = session.request, session.await_source_nodes()
+    request, view = session.request, session.wait_for_source_nodes()
     label = manifests.generate_backup_label(
         datetime.datetime.now(datetime.UTC),
         taken=store.list_backup_directories(request.backup_dir, backup_planning.ENGINE),
@@ -500,7 +504,7 @@ def _download_rdb(
     point = session.start_snapshots(streams)
     session.require_same_topology(view)
     with ShardDownloader(streams, directory, session.request.rate, follow=False) as downloader:
-        return point, downloader.await_files()
+        return point, downloader.wait_for_files()
 
 
 def _download_aof(
@@ -511,15 +515,15 @@ def _download_aof(
     for stream in streams.values():
         stream.request_sync()
     for stream in streams.values():
-        if not stream.await_snapshot_start(request.wait):
+        if not stream.wait_for_snapshot_start(request.wait):
             raise OperationError(
                 f"{stream.endpoint} did not start a snapshot within {request.wait:.0f} s", "Check the server log"
             )
     with ShardDownloader(streams, directory, request.rate, follow=True) as downloader:
-        downloader.await_snapshots()
+        downloader.wait_for_snapshots()
         point = session.read_end_offsets(downloader.set_stream_end_offsets)
         session.require_same_topology(view)
-        return point, downloader.await_files()
+        return point, downloader.wait_for_files()
 
 
 def _build_manifest(
@@ -558,7 +562,7 @@ def _build_manifest(
             "attempts": point.attempts,
             "signature": view.topology_digest,
             "shards": [
-                _describe_shard(source, point.shards[source.name], received[source.name], directory)
+                _build_shard_manifest_entry(source, point.shards[source.name], received[source.name], directory)
                 for source in sources
             ],
         },
@@ -568,7 +572,7 @@ def _build_manifest(
     )
 
 
-def _describe_shard(
+def _build_shard_manifest_entry(
     source: BackupSource, state: ShardState, files: Sequence[ReceivedFile], directory: str
 ) -> dict[str, Any]:
     return {

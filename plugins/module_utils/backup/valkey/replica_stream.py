@@ -53,7 +53,7 @@ class _RawConnection:
         self._socket = _open_socket(endpoint, options)
         if options.password is not None:
             login = ["AUTH", options.username, options.password] if options.username else ["AUTH", options.password]
-            self.call(*login)
+            self.run_status_command(*login)
 
     def set_timeout(self, seconds: float) -> None:
         """Set the read timeout."""
@@ -66,7 +66,7 @@ class _RawConnection:
             self._socket.shutdown(socket.SHUT_RDWR)
         self._socket.close()
 
-    def read(self, max_bytes: int) -> bytes:
+    def read_bytes(self, max_bytes: int) -> bytes:
         """Read up to max_bytes bytes. Raises TimeoutError, UnreachableError."""
         if self._pending:
             part, self._pending = self._pending[:max_bytes], self._pending[max_bytes:]
@@ -91,7 +91,7 @@ class _RawConnection:
         line, self._pending = self._pending.split(b"\n", 1)
         return line.rstrip(b"\r").decode("utf-8", "replace")
 
-    def send(self, *words: str) -> None:
+    def send_command(self, *words: str) -> None:
         """Send a command."""
         encoded = [word.encode() for word in words]
         frames = [b"$%d\r\n%s\r\n" % (len(word), word) for word in encoded]
@@ -100,9 +100,9 @@ class _RawConnection:
         except OSError as error:
             raise self.build_disconnect_error(error) from error
 
-    def call(self, *words: str) -> None:
+    def run_status_command(self, *words: str) -> None:
         """Send a command and check its status reply."""
-        self.send(*words)
+        self.send_command(*words)
         try:
             line = self.read_line()
         except OSError as error:
@@ -133,9 +133,9 @@ class ReplicaStream:
         self.offset = 0
         self._connection = _RawConnection(endpoint, options)
         # Servers ignore options that they do not support.
-        self._connection.call("REPLCONF", "version", version)
+        self._connection.run_status_command("REPLCONF", "version", version)
         if not follow:
-            self._connection.call("REPLCONF", "rdb-only", "1")
+            self._connection.run_status_command("REPLCONF", "rdb-only", "1")
 
     def close(self) -> None:
         """Close the connection, which aborts the transfer."""
@@ -143,9 +143,9 @@ class ReplicaStream:
 
     def request_sync(self) -> None:
         """Request a full sync without waiting for the reply."""
-        self._connection.send("PSYNC", "?", "-1")
+        self._connection.send_command("PSYNC", "?", "-1")
 
-    def await_snapshot_start(self, seconds: float) -> bool:
+    def wait_for_snapshot_start(self, seconds: float) -> bool:
         """Wait up to `seconds` for the snapshot to start, and return whether it did. Sets offset on success."""
         deadline = Deadline(seconds)
         while left := deadline.remaining:
@@ -169,7 +169,7 @@ class ReplicaStream:
             return True
         return False
 
-    def await_snapshot_size(self) -> int:
+    def wait_for_snapshot_size(self) -> int:
         """Wait until the server has written the file, and return its size. Raises UnreachableError."""
         try:
             while not (line := self._connection.read_line()):
@@ -191,7 +191,7 @@ class ReplicaStream:
         descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
         with os.fdopen(descriptor, "wb") as file:
             while left:
-                part = self._connection.read(min(left, CHUNK))
+                part = self._connection.read_bytes(min(left, CHUNK))
                 on_chunk(len(part))
                 digest.update(part)
                 file.write(part)
@@ -221,10 +221,10 @@ class ReplicaStream:
                 while (end := until()) is None or reached < end:
                     if next_ack.is_expired:
                         # The server disconnects silent replicas. Acknowledge offset 0 so that this one never counts toward WAIT.
-                        self._connection.send("REPLCONF", "ACK", "0")
+                        self._connection.send_command("REPLCONF", "ACK", "0")
                         next_ack = Deadline(ACK_SECONDS)
                     try:
-                        part = self._connection.read(CHUNK)
+                        part = self._connection.read_bytes(CHUNK)
                     except TimeoutError:
                         continue
                     if (end := until()) is not None:

@@ -236,7 +236,7 @@ def describe_unfinished_restore(state: RestoreState | None) -> str:
     return f"The Valkey {'rollback to' if state.returning else 'restore of'} {state.label}"
 
 
-def is_resumable(state: RestoreState | None, label: str, members: Iterable[str]) -> bool:
+def is_resumable_restore(state: RestoreState | None, label: str, members: Iterable[str]) -> bool:
     """Return whether state is an unfinished restore of this backup into this cluster."""
     return (
         state is not None

@@ -52,7 +52,7 @@ class RestoreRequest:
     choice: str = unfinished_restore.AUTO
 
 
-class _StateFile:
+class _RestoreStateFile:
     """The state file that preserves restore progress between runs."""
 
     def __init__(self, path: str) -> None:
@@ -117,7 +117,7 @@ class TargetCluster:
         infos = self.fleet.broadcast(where.values(), "INFO")
         return {node: parse_server_info(infos[endpoint]) for node, endpoint in where.items()}
 
-    def flush(self, view: ClusterView) -> None:
+    def delete_all_keys(self, view: ClusterView) -> None:
         """Delete all keys in the cluster."""
         self.fleet.broadcast([Endpoint(node.address, node.port) for node in view.primaries], "FLUSHALL")
 
@@ -145,7 +145,7 @@ class TargetCluster:
         return sum(space.keys - space.expiring for space in keyspace)
 
 
-def find_backup(directory: str, label: str, *, deep: bool) -> tuple[str, Manifest]:
+def find_valid_backup(directory: str, label: str, *, deep: bool) -> tuple[str, Manifest]:
     """Validate a backup, by default the latest, and return its path and manifest. deep verifies checksums. Raises OperationError."""
     known = store.list_backup_labels(directory, backup_planning.ENGINE)
     if not label:
@@ -189,7 +189,7 @@ def require_enough_memory(shards: tuple[BackupShard, ...], servers: Mapping[str,
 
 
 @contextlib.contextmanager
-def report_leftover_servers(directory: str) -> Iterator[None]:
+def add_leftover_servers_to_errors(directory: str) -> Iterator[None]:
     """Extend errors with a list of the temporary servers that remain running for the next attempt."""
     try:
         yield
@@ -205,7 +205,7 @@ def report_leftover_servers(directory: str) -> Iterator[None]:
         raise OperationError(str(error).rstrip("."), remedy) from error
 
 
-def _should_resume(request: RestoreRequest, last: RestoreState | None) -> bool:
+def _should_resume_restore(request: RestoreRequest, last: RestoreState | None) -> bool:
     earlier = restore_planning.describe_unfinished_restore(last)
     resumes = unfinished_restore.should_resume_restore(request.choice, earlier)
     if earlier and not resumes and not request.label:
@@ -230,7 +230,7 @@ class RestoreSession:
     def __init__(self, request: RestoreRequest, options: ConnectionOptions) -> None:
         self.request = request
         self.options = options
-        self.state_file = _StateFile(os.path.join(request.backup_dir, restore_planning.STATE_FILE))
+        self.state_file = _RestoreStateFile(os.path.join(request.backup_dir, restore_planning.STATE_FILE))
         self.target = TargetCluster(request.nodes, ClientPool(options))
         self._budget = Deadline(math.inf if request.budget is None else request.budget)
 
@@ -238,20 +238,20 @@ class RestoreSession:
         """Close all connections."""
         self.target.fleet.close()
 
-    def plan(self) -> tuple[RestoreState, Manifest, ClusterView]:
+    def plan_restore(self) -> tuple[RestoreState, Manifest, ClusterView]:
         """Return the starting point of a new or resumed restore. Changes nothing. Raises OperationError."""
         last = self.state_file.read()
         view = self.target.require_ready_topology()
         members = [node.id for node in view.members]
-        resumes = _should_resume(self.request, last)
+        resumes = _should_resume_restore(self.request, last)
         label = self.request.label or (last.label if last and resumes else "")
-        is_resuming = resumes and restore_planning.is_resumable(last, label, members)
+        is_resuming = resumes and restore_planning.is_resumable_restore(last, label, members)
         if last and resumes and not is_resuming:
             raise OperationError(
                 f"A restore of {last.label} is unfinished ({self.state_file.path})",
                 f"Resume that restore (label={last.label}) or roll it back (action=rollback) before starting another",
             )
-        path, manifest = find_backup(self.request.backup_dir, label, deep=not is_resuming)
+        path, manifest = find_valid_backup(self.request.backup_dir, label, deep=not is_resuming)
         if not label:
             _reject_pre_restore_backup(manifest.label, last)
         servers = self.target.query_primaries(view)
@@ -283,21 +283,21 @@ class RestoreSession:
         """Return whether this run has exhausted its time budget."""
         return self._budget.is_expired
 
-    def run(self) -> tuple[RestoreState, int]:
+    def run_restore(self) -> tuple[RestoreState, int]:
         """Restore until finished or out of time, and return the state and the backup's key count.
 
         Raises OperationError, ValkeyError, OSError.
         """
-        state, manifest, view = self.plan()
+        state, manifest, view = self.plan_restore()
         shards = restore_planning.parse_shards(manifest)
         total = sum(shard.keys for shard in shards)
         before = state.seconds
         if self.request.choice == unfinished_restore.RESTART and (last := self.state_file.read()):
             _stop_temporary_servers(self.request, self.options, last.label)
-        state = self.state_file.save(self._prepare_cluster(self.state_file.save(state), view))
+        state = self.state_file.save(self._back_up_and_flush_cluster(self.state_file.save(state), view))
         directory = os.path.join(self.request.backup_dir, backup_planning.ENGINE, state.label)
         pending = [shard for shard in shards if not state.parts.get(shard.name, ShardProgress()).done]
-        with report_leftover_servers(directory):
+        with add_leftover_servers_to_errors(directory):
             with ProgressFile("Restoring keys", unit="keys", total=total, first=state.keys) as note:
                 restorer = _ShardRestorer(self, state, directory, manifest.kind, note)
                 restorer.restore_shards(pending)
@@ -307,7 +307,7 @@ class RestoreSession:
                 state = replace(state, reached=restore_planning.DONE)
         return self.state_file.save(state), total
 
-    def _prepare_cluster(self, state: RestoreState, view: ClusterView) -> RestoreState:
+    def _back_up_and_flush_cluster(self, state: RestoreState, view: ClusterView) -> RestoreState:
         """Back up the existing data, then flush it if requested."""
         if state.reached == restore_planning.PLANNED:
             if state.existing != restore_planning.REFUSE:
@@ -319,7 +319,7 @@ class RestoreSession:
             state = self.state_file.save(replace(state, reached=restore_planning.BACKED_UP))
         if state.reached == restore_planning.BACKED_UP:
             if state.existing == restore_planning.FLUSH:
-                self.target.flush(view)
+                self.target.delete_all_keys(view)
             state = self.state_file.save(replace(state, reached=restore_planning.READY))
         return state
 
@@ -355,11 +355,11 @@ class RestoreSession:
             )
         # Clients may have changed the keys that an interrupted rollback has loaded, so it starts over unless it is told to resume.
         if not state.returning or self.request.choice in (unfinished_restore.FAIL, unfinished_restore.RESTART):
-            state = self._reset_for_rollback(state)
+            state = self._abandon_restore_and_plan_rollback(state)
         self.request = replace(self.request, label=state.label, choice=unfinished_restore.AUTO)
         return state
 
-    def _reset_for_rollback(self, state: RestoreState) -> RestoreState:
+    def _abandon_restore_and_plan_rollback(self, state: RestoreState) -> RestoreState:
         _stop_temporary_servers(self.request, self.options, state.label)
         view = self.target.require_ready_topology()
         if not set(state.cluster).intersection(node.id for node in view.members):
@@ -370,7 +370,7 @@ class RestoreSession:
         if rollback.label:
             return self.state_file.save(rollback)
         if rollback.existing == restore_planning.FLUSH:
-            self.target.flush(view)
+            self.target.delete_all_keys(view)
         self.state_file.delete()
         return rollback
 
@@ -403,7 +403,7 @@ class _ShardRestorer:
             [s.memory for s in shards], read_available_memory(), self._session.request.parallel
         )
         with ThreadPoolExecutor(max(1, number)) as pool:
-            jobs = [pool.submit(self._run_worker, shard) for shard in shards]
+            jobs = [pool.submit(self._restore_shard_unless_stopped, shard) for shard in shards]
             for job in jobs:
                 job.result()
 
@@ -418,7 +418,7 @@ class _ShardRestorer:
                 self._session.state_file.save(self.state)
                 self._next_save.renew()
 
-    def _run_worker(self, shard: BackupShard) -> None:
+    def _restore_shard_unless_stopped(self, shard: BackupShard) -> None:
         try:
             if not self._should_stop() or not self.state.parts:
                 self._restore_shard(shard)
@@ -434,7 +434,7 @@ class _ShardRestorer:
         with contextlib.closing(client), ClientPool(self._session.options) as fleet:
             part = self.state.parts.get(shard.name, ShardProgress())
             with source.stop_on_error():
-                if not self._await_shard_loaded(source, client):
+                if not self._wait_until_shard_loaded(source, client):
                     return
             keys, expired, keyspace = source.count_loaded_keys(client)
             server = parse_server_info(client.run_command("INFO")).run_id
@@ -465,9 +465,9 @@ class _ShardRestorer:
         source.stop()
         self._save_progress(shard.name, replace(part, compared=compared), now=True)
 
-    def _await_shard_loaded(self, source: TemporaryServer, client: temporary_server.UnixSocketClient) -> bool:
+    def _wait_until_shard_loaded(self, source: TemporaryServer, client: temporary_server.UnixSocketClient) -> bool:
         """Wait for the file to load within the time budget. Always wait briefly so that short runs still make progress."""
-        while not source.await_data_loaded(client, 0.5):
+        while not source.wait_until_data_loaded(client, 0.5):
             if self._should_stop():
                 return False
         return True

@@ -102,7 +102,7 @@ class TemporaryServer:
         """Connect to the server, starting it if necessary. It may still be loading. Raises OperationError."""
         with contextlib.suppress(ValkeyError):
             return UnixSocketClient(self._socket)
-        self._prepare_directory()
+        self._link_backup_files()
         process = self._start_process()
         for _attempt in poll(START_SECONDS, POLL_SECONDS):
             with contextlib.suppress(ValkeyError):
@@ -134,7 +134,7 @@ class TemporaryServer:
         except FileNotFoundError:
             return "no log was written"
 
-    def await_data_loaded(self, client: Client, seconds: float | None) -> bool:
+    def wait_until_data_loaded(self, client: Client, seconds: float | None) -> bool:
         """Wait up to `seconds` for the file to load, and return whether it has loaded. Raises OperationError."""
         for _attempt in poll(math.inf if seconds is None else seconds, POLL_SECONDS):
             try:
@@ -163,7 +163,7 @@ class TemporaryServer:
             client.receive_raw()
         shutil.rmtree(self._home, ignore_errors=True)
 
-    def _prepare_directory(self) -> None:
+    def _link_backup_files(self) -> None:
         """Link the backup into the server's directory. Files that the server may modify are copied instead."""
         shutil.rmtree(self._home, ignore_errors=True)
         create_directories(_get_run_dir())

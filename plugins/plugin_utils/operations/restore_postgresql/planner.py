@@ -21,7 +21,7 @@ from ....module_utils.pgbackrest.restore_state import (
 
 
 @dataclass(frozen=True)
-class RestoreWork:
+class RestoreAssignments:
     """The restore to work on, and the hosts that still need each part of it. state.plan is empty if a backup must be chosen."""
 
     state: RestoreState
@@ -50,12 +50,12 @@ def plan_restore(
     delta: bool = False,
     new_id: str = "",
     choice: str = FAIL,
-) -> RestoreWork:
+) -> RestoreAssignments:
     """Return the work of a new or resumed restore. choice is the value of restore_unfinished. Raises OperationError."""
     state = restore_state.find_unfinished_restore(hosts)
-    restore_state.require_all_rolled_back(state, hosts)
+    restore_state.require_no_missed_rollback(state, hosts)
     if state and restore_state.is_open_to_clients(state, hosts):
-        if resumed := _resume_serving_restore(state, hosts, request, choice):
+        if resumed := _plan_resume_after_clients_connected(state, hosts, request, choice):
             return resumed
         state = None
     # No client has used the data of a restore that is not open yet, so that one resumes whatever the choice.
@@ -83,7 +83,7 @@ def plan_restore(
     if state.request != request or ("source" in request and state.phase == RESTORING):
         state = replace(state, request=request, plan={})
     others = [name for name in _list_host_names(hosts) if name != state.host]
-    work = RestoreWork(
+    work = RestoreAssignments(
         state,
         to_record=[host.name for host in hosts if not state.plan or host.state.id != state.id],
         to_configure=[host.name for host in hosts if not host.configured],
@@ -96,9 +96,9 @@ def plan_restore(
     return _add_hosts_to_stop(work, hosts)
 
 
-def _resume_serving_restore(
+def _plan_resume_after_clients_connected(
     state: RestoreState, hosts: Sequence[MemberFacts], request: Mapping[str, Any], choice: str
-) -> RestoreWork | None:
+) -> RestoreAssignments | None:
     """Return the work of a restore that is already open to clients, or None if a new restore should replace it."""
     own = [host for host in hosts if host.state.id == state.id]
     is_serving = any(host.running and host.primary for host in hosts)
@@ -109,22 +109,24 @@ def _resume_serving_restore(
         choice, f"Restore {state.id} to {restore_state.describe_recovery_target(request)}" if matches else ""
     ):
         if is_serving and (matches or state.request != request):
-            restore_state.require_no_pending_restore(hosts)
+            restore_state.require_no_unfinished_restore(hosts)
         return None
     old = [host.name for host in own if host.state.phase == PLANNED and not (host.running and host.primary)]
-    work = RestoreWork(state, replicas_to_stop=old, to_set_aside=old, to_finish=_list_host_names(hosts))
+    work = RestoreAssignments(state, replicas_to_stop=old, to_set_aside=old, to_finish=_list_host_names(hosts))
     if state.host not in _list_host_names(own):
         return replace(work, replicas_to_start=[host.name for host in hosts if host.configured])
     others = [name for name in work.to_finish if name != state.host]
     return replace(work, primary_to_start=[state.host], replicas_to_start=others)
 
 
-def plan_rollback(hosts: Sequence[MemberFacts]) -> RestoreWork:
+def plan_rollback(hosts: Sequence[MemberFacts]) -> RestoreAssignments:
     """Return the work that reverts an unfinished restore. Raises OperationError."""
     state = restore_state.find_unfinished_restore(hosts)
-    if state is None and (missed := restore_state.find_host_not_rolled_back(hosts)):
+    if state is None and (missed := restore_state.find_host_that_missed_rollback(hosts)):
         alone, state = [missed.name], replace(missed.state, dcs_reset=False)
-        return RestoreWork(state, replicas_to_stop=alone, to_roll_back=alone, replicas_to_start=alone, to_finish=alone)
+        return RestoreAssignments(
+            state, replicas_to_stop=alone, to_roll_back=alone, replicas_to_start=alone, to_finish=alone
+        )
     if state is None:
         raise OperationError("No restore is in progress, so there is nothing to roll back", restore_state.UNDO_REMEDY)
     if restore_state.is_open_to_clients(state, hosts):
@@ -138,7 +140,7 @@ def plan_rollback(hosts: Sequence[MemberFacts]) -> RestoreWork:
     if state.host not in names:
         # Whether that host had reset the DCS is unknown.
         state = replace(state, dcs_reset=True)
-    work = RestoreWork(state, to_finish=names)
+    work = RestoreAssignments(state, to_finish=names)
     if state.phase != ROLLED_BACK and (state.phase != PLANNED or state.dcs_reset):
         work = _add_hosts_to_stop(replace(work, to_roll_back=[state.host if state.host in names else best]), hosts)
     # On empty hosts, Patroni could initialize a new cluster.
@@ -149,7 +151,7 @@ def plan_rollback(hosts: Sequence[MemberFacts]) -> RestoreWork:
     return replace(work, primary_to_start=first, replicas_to_start=[name for name in names if name not in first])
 
 
-def _add_hosts_to_stop(work: RestoreWork, hosts: Sequence[MemberFacts]) -> RestoreWork:
+def _add_hosts_to_stop(work: RestoreAssignments, hosts: Sequence[MemberFacts]) -> RestoreAssignments:
     replicas, primaries = ([host.name for host in hosts if host.primary == role] for role in (False, True))
     return replace(work, replicas_to_stop=replicas, primaries_to_stop=primaries)
 

@@ -18,7 +18,7 @@ from ....module_utils.pgbackrest.clone import CloneOptions
 from ....module_utils.pgbackrest.restore_state import MemberFacts, RestoreState
 from ..framework import Context, JsonArgument, OperatorMessage, Procedure, Request, Stage, Step, Values
 from . import planner, preconditions, steps
-from .planner import RestoreWork
+from .planner import RestoreAssignments
 
 TASKS = "_restore_postgresql/tasks"
 CACHE_WARNING = (
@@ -57,7 +57,7 @@ def run(context: Context) -> Procedure:
 
 def restore_cluster(
     context: Context, choice: str, clone: CloneOptions | None = None
-) -> Generator[Request, Any, tuple[RestoreWork, str]]:
+) -> Generator[Request, Any, tuple[RestoreAssignments, str]]:
     """Replace the data and start all members. Return the work and, if the restore host is running, the recovery point.
 
     choice is the value of restore_unfinished.
@@ -75,7 +75,7 @@ def restore_cluster(
     restore: dict[str, Any] = {"clone": JsonArgument(asdict(clone))} if clone else {}
     facts = [result["host"] for result in (yield steps.inspect_members(members, restore)).values()]
     hosts = [restore_state.parse_member_facts(one) for one in facts]
-    work = _plan_restore_work(
+    work = _plan_requested_action(
         context, hosts, steps.build_recovery_target(options) | (clone.restore_request_fields if clone else {}), choice
     )
     restore_host = work.state.host if is_restore else ""
@@ -114,7 +114,9 @@ def restore_cluster(
     return work, results.get(restore_host, {}).get("recovery_point", "")
 
 
-def _plan_restore_work(context: Context, hosts: Sequence[MemberFacts], request: Values, choice: str) -> RestoreWork:
+def _plan_requested_action(
+    context: Context, hosts: Sequence[MemberFacts], request: Values, choice: str
+) -> RestoreAssignments:
     action = context.options["restore_action"]
     new_id = f"{datetime.datetime.fromtimestamp(context.start_time, datetime.UTC):%Y%m%dT%H%M%SZ}"
     try:
@@ -124,13 +126,13 @@ def _plan_restore_work(context: Context, hosts: Sequence[MemberFacts], request: 
             )
         if action == "rollback":
             return planner.plan_rollback(hosts)
-        restore_state.require_no_pending_restore(hosts)
+        restore_state.require_no_unfinished_restore(hosts)
     except OperationError as error:
         raise OperationError(str(error), "Nothing was changed") from None
-    return RestoreWork(RestoreState())
+    return RestoreAssignments(RestoreState())
 
 
-def _describe_restore_plan(work: RestoreWork) -> str:
+def _describe_restore_plan(work: RestoreAssignments) -> str:
     state = work.state
     if not work.to_restore:
         return (

@@ -8,7 +8,7 @@ from typing import Any
 
 from ..framework import Step, StepHost, Task, Tasks, Values, step
 from ..shared_steps import START_PATRONI, SUPPRESS_PRIMARY_ALERTS, wait_for_member
-from .planner import RestoreWork
+from .planner import RestoreAssignments
 
 REQUEST_OPTIONS = ("type", "target", "exclusive", "label", "timeline", "system_identifier")
 
@@ -51,7 +51,7 @@ def choose_backup(host: StepHost, restore: Values, dcs_client: str, restore_host
 
 
 @step("Record the plan and stop Patroni on the replicas")
-def stop_replicas(host: StepHost, restore: Values, work: RestoreWork) -> Tasks:
+def stop_replicas(host: StepHost, restore: Values, work: RestoreAssignments) -> Tasks:
     """The alerts stay suppressed until the run ends."""
     yield SUPPRESS_PRIMARY_ALERTS
     hosts_by_step = {"begin": work.to_record, "stop_patroni": work.replicas_to_stop}
@@ -60,7 +60,7 @@ def stop_replicas(host: StepHost, restore: Values, work: RestoreWork) -> Tasks:
 
 
 @step("Stop the primary, then restore and verify the backup")
-def restore_backup(host: StepHost, restore: Values, work: RestoreWork) -> Tasks:
+def restore_backup(host: StepHost, restore: Values, work: RestoreAssignments) -> Tasks:
     """One module does it all, because clients are waiting."""
     patroni, stop = host.plan["patroni"], ["stop_patroni"] if host.name in work.primaries_to_stop else []
     yield build_restore_task(
@@ -73,7 +73,7 @@ def restore_backup(host: StepHost, restore: Values, work: RestoreWork) -> Tasks:
 
 
 @step("Start the primary")
-def start_primary(host: StepHost, work: RestoreWork) -> Tasks:
+def start_primary(host: StepHost, work: RestoreAssignments) -> Tasks:
     """From here on, the restore cannot be rolled back."""
     if host.name in work.to_restore:
         # Clients are waiting, and a module would first start Python and reload systemd.

@@ -64,7 +64,7 @@ def entries(*found):
     listed.append(
         backup_catalog.build_manifest_entry(DUMP, "local", "/backup/logical/20270114T000000Z", sha256="f" * 64)
     )
-    return backup_catalog.attach_verifications(listed, found)
+    return backup_catalog.attach_drill_results(listed, found)
 
 
 def build_verification(label, verdict="proved", engine="postgresql", moment="2027-01-14T12:00:00Z", repo=""):
@@ -183,4 +183,7 @@ def test_metrics_export_timestamps_instead_of_ages():
 
 
 def test_entry_serializes_to_plain_data():
-    assert json.loads(json.dumps(backup_catalog.entry_to_dict(entries()[1])))["end"] == "2027-01-14T00:01:00.000Z"
+    assert (
+        json.loads(json.dumps(backup_catalog.serialize_catalog_entry(entries()[1])))["end"]
+        == "2027-01-14T00:01:00.000Z"
+    )

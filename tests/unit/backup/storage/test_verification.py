@@ -56,5 +56,5 @@ def test_failed_rehearsal_appears_in_the_catalog_but_not_as_a_failed_drill() -> 
         backup_catalog.CatalogEntry(engine, "full", "full", "main", "", 1.0, 2.0, 3)
         for engine in ("postgresql", "valkey")
     ]
-    entries = backup_catalog.attach_verifications(backups, [rehearsal("10T11", problem="disk full")])
+    entries = backup_catalog.attach_drill_results(backups, [rehearsal("10T11", problem="disk full")])
     assert [(entry.rehearsal, entry.failed) for entry in entries] == [("upgrade to 17: failed", None), ("", None)]
