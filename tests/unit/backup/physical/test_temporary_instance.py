@@ -32,3 +32,19 @@ pg1-path=/var/lib/postgresql/17/lab
     assert not [
         word for word in ("tls-server", "pg1-host", "archive-async", "/var/spool", "io-timeout") if word in found
     ]
+
+
+def test_server_has_the_limits_of_the_server_that_wrote_the_wal(monkeypatch):
+    names = ("max_connections", "max_worker_processes", "max_wal_senders", "max_prepared_xacts", "max_locks_per_xact")
+    control, files = "".join(f"{name} setting:   {number}\n" for number, name in enumerate(names)), {}
+    monkeypatch.setattr(temporary_instance, "run_program", lambda _command, user: control)
+    monkeypatch.setattr(temporary_instance, "_write_file_as_postgres", files.__setitem__)
+    temporary_instance._write_server_config(temporary_instance.TemporaryInstance("/scratch", 5433, "/nowhere/bin"))
+    assert {
+        "port = 5433",
+        "max_connections = 0",
+        "max_worker_processes = 1",
+        "max_wal_senders = 2",
+        "max_prepared_transactions = 3",
+        "max_locks_per_transaction = 4",
+    } <= set(files["/scratch/postgresql.conf"].splitlines())

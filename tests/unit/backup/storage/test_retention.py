@@ -18,8 +18,10 @@ RULES = st.builds(
 
 
 def build_entry(label, series, age, *, is_valid=True, is_verified=False):
-    end, proved = NOW - age * DAY, NOW if is_verified else None
-    return CatalogEntry("logical", "full", label, "local", "", end, end, 1, series=series, good=is_valid, proved=proved)
+    end, drill_time = NOW - age * DAY, NOW if is_verified else None
+    return CatalogEntry(
+        "logical", "full", label, "local", "", end, end, 1, series=series, good=is_valid, proved=drill_time
+    )
 
 
 @st.composite
