@@ -17,7 +17,7 @@ from ansible.plugins.action import ActionBase
 from ansible.release import __version__
 
 from ..module_utils.formatting import format_count
-from ..module_utils.host.tls.ca import compute_fingerprints
+from ..module_utils.monitoring.status.host_inspection import read_ca_digests
 from ..modules._preflight import DOCUMENTATION
 from ..plugin_utils.applications.entries import GROUP
 from ..plugin_utils.arguments import parse_argument_spec
@@ -45,9 +45,7 @@ class ActionModule(ActionBase):
     def run(self, tmp=None, task_vars=None):
         """Validate the inventory and return `problems`, `advice` and `accepted`. The task fails if there are problems."""
         result = super().run(tmp, task_vars)
-        _validation, arguments = self.validate_argument_spec(
-            parse_argument_spec(DOCUMENTATION),
-        )
+        _validation, arguments = self.validate_argument_spec(parse_argument_spec(DOCUMENTATION))
         cluster = build_cluster_model(self._loader, task_vars, arguments)
         if leaving := arguments["leaving_host"]:
             tags, groups = task_vars["ansible_run_tags"], task_vars["groups"]
@@ -113,19 +111,10 @@ def inspect_controller_dirs(settings: Settings) -> ControllerFacts:
     with contextlib.suppress(VariableError):
         if directory := settings.tls_dir:
             members, clients = (read_ca_digests(os.path.join(directory, name)) for name in ("ca.crt", "clients-ca.crt"))
-            facts = facts._replace(ca_digests=members, client_ca_digests=clients)
+            facts = facts._replace(ca_digests=frozenset(members), client_ca_digests=frozenset(clients))
     with contextlib.suppress(VariableError):
         facts = facts._replace(unwritable=find_unwritable_path(settings.monitoring_export_dir))
     return facts
-
-
-def read_ca_digests(path):
-    """Return the digests of the certificates in a file, or an empty set if it does not exist."""
-    try:
-        with open(path, encoding="utf-8") as stream:
-            return frozenset(compute_fingerprints(stream.read()))
-    except FileNotFoundError:
-        return frozenset()
 
 
 def list_file_names(directory):

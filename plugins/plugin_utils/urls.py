@@ -1,7 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Build host URLs. No I/O."""
+"""Parse addresses and build host URLs. No I/O."""
 
 from __future__ import annotations
+
+import ipaddress
+
+
+def parse_ip_address(text: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address | None:
+    """Parse an IP address, or return None if it is invalid."""
+    try:
+        return ipaddress.ip_address(text)
+    except ValueError:
+        return None
 
 
 def format_uri_host(address: str) -> str:

@@ -52,7 +52,7 @@ Syntax = Grammar | FreeFormMapping | dict[str, Any] | list[Any] | tuple[Grammar,
 
 @dataclass(frozen=True)
 class Violation:
-    """A value outside its grammar. place is its path, such as `valkey_users[0].name`. No field contains a secret."""
+    """A value outside its grammar or type. place is its path, such as `valkey_users[0].name`. No field contains a secret."""
 
     place: str
     found: str

@@ -9,6 +9,7 @@ from collections.abc import Iterable, Iterator
 from ...module_utils.host.apt import versions
 from .. import package_source
 from ..grammar.definitions import split_hba_line
+from ..urls import parse_ip_address
 from . import boot, extensions
 from .cluster import GROUPS, Cluster, ClusterHost, Section, deduplicate, include_if
 from .services import SERVICES, FirewallScope, find_reachability_port, list_ports, list_services
@@ -211,20 +212,12 @@ def parse_hba_networks(lines: Iterable[str]) -> list[str]:
         words = split_hba_line(line)
         if len(words) < 5 or words[0] == "local":
             continue
-        has_mask = _is_ip_address(words[3]) and _is_ip_address(words[4])
+        has_mask = parse_ip_address(words[3]) and parse_ip_address(words[4])
         if words[5 if has_mask else 4 :][:1] == ["reject"]:
             continue
         if words[3] == "all":
             networks += ["0.0.0.0/0", "::/0"]
-        elif _is_ip_address(words[3].partition("/")[0]):
+        elif parse_ip_address(words[3].partition("/")[0]):
             network = ipaddress.ip_network(f"{words[3]}/{words[4]}" if has_mask else words[3], strict=False)
             networks += include_if(not network.is_loopback, str(network))
     return deduplicate(networks)
-
-
-def _is_ip_address(text: str) -> bool:
-    try:
-        ipaddress.ip_address(text)
-    except ValueError:
-        return False
-    return True

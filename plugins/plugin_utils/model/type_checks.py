@@ -10,11 +10,10 @@ from __future__ import annotations
 import contextlib
 import re
 from collections.abc import Iterator, Mapping
-from typing import NamedTuple
 
 from ansible.module_utils.common.parameters import DEFAULT_TYPE_VALIDATORS
 
-from ..grammar.matching import Grammar, Syntax
+from ..grammar.matching import Grammar, Syntax, Violation
 from .role_specs import ALIASES, OptionSpec, index_options_by_name
 from .schema import coerce_to_mapping, to_list
 from .variables import VariableError
@@ -36,19 +35,7 @@ _REMEDIES = {
 }
 
 
-class TypeMismatch(NamedTuple):
-    """A type mismatch. place is the path to the value, such as `patroni_users[0].superuser`."""
-
-    place: str
-    found: str
-    allowed: str
-    remedy: str
-
-    def __str__(self) -> str:
-        return f"{self.place} is {self.found}. Expected {self.allowed}. {self.remedy.removesuffix('.')}"
-
-
-def find_mismatches(name: str, value: object, option: OptionSpec, *, secret: bool = False) -> Iterator[TypeMismatch]:
+def find_mismatches(name: str, value: object, option: OptionSpec, *, secret: bool = False) -> Iterator[Violation]:
     """Yield the type mismatches in a variable. None is always accepted.
 
     value is the templated value and option is its argument specification. If secret is true, the value is never shown.
@@ -72,7 +59,7 @@ def _list_nested_values(name: str, value: object, option: OptionSpec) -> Iterato
         yield from ((f"{name}[{index}]", inner, inner_option) for index, inner in enumerate(value))
 
 
-def _describe_mismatch(place: str, value: object, kind: str, secret: bool) -> TypeMismatch:
+def _describe_mismatch(place: str, value: object, kind: str, secret: bool) -> Violation:
     if secret or not isinstance(value, (str, int, float)):
         found = "a value of the wrong type"
     else:
@@ -80,7 +67,7 @@ def _describe_mismatch(place: str, value: object, kind: str, secret: bool) -> Ty
     variable = re.split(r"[.[]", place)[0]
     how = f"On the command line, use JSON: -e '{{\"{variable}\": ...}}'."
     more = f" {_REMEDIES[kind]}" if kind in _REMEDIES else ""
-    return TypeMismatch(place, found, _TYPE_NAMES[kind], how + more)
+    return Violation(place, found, _TYPE_NAMES[kind], how + more)
 
 
 def convert_variable(name: str, value: object, syntax: Syntax | None = None) -> object:

@@ -6,32 +6,30 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ..applications.entries import APPLICATIONS, GROUP, LISTS, SOURCES
-from ..model.cluster import GROUPS, Cluster
-from .rule import Problem, rule
+from ..model.cluster import GROUPS, Cluster, ClusterHost
+from .rule import Problem, host_rule, rule
 
 # The inventory group required by each application key.
 _REQUIRED_GROUPS = {"databases": "postgresql", "valkey": "valkey"}
 
 
-@rule("application_clash")
-def check_application_conflicts(cluster: Cluster) -> Iterator[Problem]:
+@host_rule("application_clash")
+def check_application_conflicts(host: ClusterHost) -> Iterator[Problem]:
     """Reject applications that conflict with each other or with explicitly declared entries."""
-    for host in cluster.list_hosts():
-        for conflict in host.settings.declared_objects.conflicts:
-            yield Problem(
-                hosts=(host.name,),
-                subject="applications",
-                found=conflict.found,
-                allowed="valid, non-conflicting applications, event stores and journals",
-                remedy=conflict.remedy,
-            )
+    for conflict in host.settings.declared_objects.conflicts:
+        yield Problem(
+            subject="applications",
+            found=conflict.found,
+            allowed="valid, non-conflicting applications, event stores and journals",
+            remedy=conflict.remedy,
+        )
 
 
 @rule("application_groups")
 def check_same_lists_on_hosts(cluster: Cluster) -> Iterator[Problem]:
     """Reject lists that differ between hosts.
 
-    object host's variables may be used to configure applications. A host missing the applications would revoke their logins, and a host
+    Any host's variables may be used to configure applications. A host missing the applications would revoke their logins, and a host
     missing the explicit users would treat them as application users. Entries may contain passwords, so only host names are reported.
     """
     hosts = cluster.list_hosts()
@@ -68,16 +66,13 @@ def check_required_groups(cluster: Cluster) -> Iterator[Problem]:
             )
 
 
-@rule("application_host")
-def check_host_group_overlap(cluster: Cluster) -> Iterator[Problem]:
+@host_rule("application_host", groups=[GROUP])
+def check_host_group_overlap(host: ClusterHost) -> Iterator[Problem]:
     """Reject cluster hosts that are also in the unmanaged application group."""
-    for host in cluster.list_hosts(GROUP):
-        both = sorted(host.groups.intersection(GROUPS))
-        if both:
-            yield Problem(
-                hosts=(host.name,),
-                subject=f"group {GROUP}",
-                found=f"the host is also in {', '.join(both)}",
-                allowed="separate application and cluster hosts, because the collection installs nothing on application hosts",
-                remedy=f"Remove the host from the {GROUP} group.",
-            )
+    if both := sorted(host.groups.intersection(GROUPS)):
+        yield Problem(
+            subject=f"group {GROUP}",
+            found=f"the host is also in {', '.join(both)}",
+            allowed="separate application and cluster hosts, because the collection installs nothing on application hosts",
+            remedy=f"Remove the host from the {GROUP} group.",
+        )

@@ -3,7 +3,6 @@
 
 from __future__ import annotations
 
-import ipaddress
 import re
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
@@ -16,6 +15,7 @@ from ...module_utils.host.apt import versions
 from ..grammar.definitions import ENDPOINT
 from ..model.cluster import Cluster, ClusterHost
 from ..model.schema import BackupDestination, Document, to_integer
+from ..urls import parse_ip_address
 from .rule import Problem, rule
 
 # Key, value found, values allowed and remedy.
@@ -58,14 +58,11 @@ def _check_destination_entries(
     """Report duplicate names in a list variable, and the errors that `find_errors` finds in each entry."""
     names: set[str] = set()
     for subject, entry in _list_destinations(host, variable):
-        name = entry["name"]
-        duplicate = (
-            [("name", f"duplicate name {name!r}", "unique names", "Rename one of the entries.")]
-            if name in names
-            else []
-        )
+        if (name := entry["name"]) in names:
+            found = f"duplicate name {name!r}"
+            yield Problem(f"{subject}.name", found, "unique names", "Rename one of the entries.", (host.name,))
         names.add(name)
-        for key, found, allowed, remedy in (*duplicate, *find_errors(entry)):
+        for key, found, allowed, remedy in find_errors(entry):
             yield Problem(f"{subject}.{key}", found, allowed, remedy, (host.name,))
 
 
@@ -177,12 +174,8 @@ def check_endpoints_use_tls(cluster: Cluster) -> Iterator[Problem]:
     for host, variable in readers + [(host, "backup_offsite") for host in _list_backup_job_hosts(cluster)]:
         for subject, entry in _list_destinations(host, variable):
             endpoint = str(entry.get("endpoint") or "")
-            is_valid = ENDPOINT.test(endpoint)
-            if (
-                is_valid
-                and endpoint.lower().startswith("http://")
-                and not _is_loopback(urlsplit(endpoint).hostname or "")
-            ):
+            is_plain = ENDPOINT.test(endpoint) and endpoint.lower().startswith("http://")
+            if is_plain and not _is_loopback(urlsplit(endpoint).hostname or ""):
                 yield Problem(
                     hosts=(host.name,),
                     subject=f"{subject}.endpoint",
@@ -193,30 +186,32 @@ def check_endpoints_use_tls(cluster: Cluster) -> Iterator[Problem]:
 
 
 def _is_loopback(name: str) -> bool:
-    try:
-        return ipaddress.ip_address(name).is_loopback
-    except ValueError:
-        return name == "localhost"
+    address = parse_ip_address(name)
+    return address.is_loopback if address else name == "localhost"
 
 
 @rule("backup_schedule")
 def check_jobs_and_retention(cluster: Cluster) -> Iterator[Problem]:
     """Reject invalid calendars, job kinds and retention rules, and duplicate job names."""
     for host in _list_backup_job_hosts(cluster):
+        for subject, found in _find_schedule_errors(host):
+            allowed = "a supported value (see the backup role documentation)"
+            yield Problem(subject, found.removesuffix("."), allowed, "Correct the inventory.", (host.name,))
+
+
+def _find_schedule_errors(host: ClusterHost) -> Iterator[tuple[str, str]]:
+    try:
+        jobs.parse_jobs(host.settings.backup_jobs)
+    except OperationError as error:
+        yield "backup_jobs", str(error)
+    for engine, kept, subject in _list_retention_rules(host):
+        if engine not in manifest.ENGINES:
+            yield subject, f"a rule for unknown engine {engine} (valid engines: {', '.join(manifest.ENGINES)})"
+            continue
         try:
-            jobs.parse_jobs(host.settings.backup_jobs)
+            retention.parse_rule(kept, engine)
         except OperationError as error:
-            yield _build_schedule_problem(host, "backup_jobs", str(error))
-        for engine, kept, subject in _list_retention_rules(host):
-            if engine not in manifest.ENGINES:
-                yield _build_schedule_problem(
-                    host, subject, f"a rule for unknown engine {engine} (valid engines: {', '.join(manifest.ENGINES)})"
-                )
-                continue
-            try:
-                retention.parse_rule(kept, str(engine))
-            except OperationError as error:
-                yield _build_schedule_problem(host, subject, str(error))
+            yield subject, str(error)
 
 
 def _list_backup_job_hosts(cluster: Cluster) -> Sequence[ClusterHost]:
@@ -228,16 +223,6 @@ def _list_retention_rules(host: ClusterHost) -> Iterator[tuple[str, object, str]
     yield from ((engine, kept, "backup_retention") for engine, kept in host.settings.backup_retention.items())
     for subject, target in _list_destinations(host, "backup_offsite"):
         yield from ((engine, kept, f"{subject}.retention") for engine, kept in (target.get("retention") or {}).items())
-
-
-def _build_schedule_problem(host: ClusterHost, subject: str, found: str) -> Problem:
-    return Problem(
-        hosts=(host.name,),
-        subject=subject,
-        found=found.removesuffix("."),
-        allowed="a supported value (see the backup role documentation)",
-        remedy="Correct the inventory.",
-    )
 
 
 @rule("pgbackrest_release")

@@ -6,8 +6,8 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 
 from ...module_utils import reserved_users
-from ..model.cluster import Cluster, get_entry_names
-from .rule import Problem, rule
+from ..model.cluster import Cluster, ClusterHost, get_entry_names
+from .rule import Problem, host_rule, rule
 
 # Services that identify hosts by certificate name.
 SERVICE_PREFIXES = ("backup-", "monitoring-", "pgbackrest-")
@@ -49,34 +49,30 @@ def check_client_names(cluster: Cluster) -> Iterator[Problem]:
             )
 
 
-@rule("ca_not_separate")
-def check_separate_cas(cluster: Cluster) -> Iterator[Problem]:
+@host_rule("ca_not_separate")
+def check_separate_cas(host: ClusterHost) -> Iterator[Problem]:
     """Reject identical internal and client CAs, which would let any application authenticate as a member."""
-    for host in cluster.list_hosts():
-        if (
-            host.settings.tls_provider == "own"
-            and host.controller.ca_digests
-            and host.controller.ca_digests == host.controller.client_ca_digests
-        ):
-            yield Problem(
-                hosts=(host.name,),
-                subject="tls_dir",
-                found=f"ca.crt and clients-ca.crt in {host.settings.tls_dir} contain the same certificates",
-                allowed="separate CAs for members and clients",
-                remedy="Put the CA for application certificates in clients-ca.crt and the CA for host certificates in ca.crt.",
-            )
+    if (
+        host.settings.tls_provider == "own"
+        and host.controller.ca_digests
+        and host.controller.ca_digests == host.controller.client_ca_digests
+    ):
+        yield Problem(
+            subject="tls_dir",
+            found=f"ca.crt and clients-ca.crt in {host.settings.tls_dir} contain the same certificates",
+            allowed="separate CAs for members and clients",
+            remedy="Put the CA for application certificates in clients-ca.crt and the CA for host certificates in ca.crt.",
+        )
 
 
-@rule("valkey_bus_open")
-def check_valkey_bus_exposure(cluster: Cluster) -> Iterator[Problem]:
+@host_rule("valkey_bus_open", groups=["valkey"])
+def check_valkey_bus_exposure(host: ClusterHost) -> Iterator[Problem]:
     """Reject Valkey bus ports that clients can reach, because the bus authenticates by certificate only."""
-    for host in cluster.list_hosts("valkey"):
-        is_cluster = host.settings.valkey_mode == "cluster"
-        if is_cluster and host.settings.valkey_client_certificates and not host.settings.host_firewall:
-            yield Problem(
-                hosts=(host.name,),
-                subject="valkey_client_certificates",
-                found="client certificates are enabled, so any client with a certificate can connect to the cluster bus",
-                allowed="false, unless host_firewall restricts access to the cluster bus ports",
-                remedy="Set host_firewall to true, or set valkey_client_certificates to false to use passwords over verified TLS.",
-            )
+    is_cluster = host.settings.valkey_mode == "cluster"
+    if is_cluster and host.settings.valkey_client_certificates and not host.settings.host_firewall:
+        yield Problem(
+            subject="valkey_client_certificates",
+            found="client certificates are enabled, so any client with a certificate can connect to the cluster bus",
+            allowed="false, unless host_firewall restricts access to the cluster bus ports",
+            remedy="Set host_firewall to true, or set valkey_client_certificates to false to use passwords over verified TLS.",
+        )

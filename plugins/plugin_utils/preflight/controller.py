@@ -7,7 +7,8 @@ from collections.abc import Iterator
 
 from ...module_utils.formatting import format_count
 from ..model.cluster import Cluster, ClusterHost
-from .rule import Problem, rule
+from ..model.facts import HostFacts
+from .rule import Problem, probed_host_rule, rule
 
 # The oldest and the newest ansible-core release that the test suite runs.
 OLDEST_ANSIBLE_CORE = (2, 19)
@@ -52,21 +53,19 @@ def check_ansible_core_version(cluster: Cluster) -> Iterator[Problem]:
         )
 
 
-@rule("ca_mismatch")
-def check_ca_matches_hosts(cluster: Cluster) -> Iterator[Problem]:
+@probed_host_rule("ca_mismatch")
+def check_ca_matches_hosts(host: ClusterHost, facts: HostFacts) -> Iterator[Problem]:
     """Reject a controller that does not have the CA that issued the hosts' certificates."""
-    for host, facts in cluster.list_probed_hosts():
-        if not facts.ca_digests or facts.ca_digests & host.controller.ca_digests:
-            continue
-        directory = host.settings.tls_dir
-        content = "contains a different CA" if host.controller.ca_digests else "contains no CA"
-        yield Problem(
-            hosts=(host.name,),
-            subject="tls_dir",
-            found=f"the host already has certificates, but {directory} on this controller {content}",
-            allowed="the CA used to deploy this cluster, because a different CA would break TLS connections between the hosts",
-            remedy=f"Copy {host.settings.cluster_secrets_dir} from the original controller, or restore it from a backup.",
-        )
+    if not facts.ca_digests or facts.ca_digests & host.controller.ca_digests:
+        return
+    directory = host.settings.tls_dir
+    content = "contains a different CA" if host.controller.ca_digests else "contains no CA"
+    yield Problem(
+        subject="tls_dir",
+        found=f"the host already has certificates, but {directory} on this controller {content}",
+        allowed="the CA used to deploy this cluster, because a different CA would break TLS connections between the hosts",
+        remedy=f"Copy {host.settings.cluster_secrets_dir} from the original controller, or restore it from a backup.",
+    )
 
 
 @rule("ca_mismatch")

@@ -6,25 +6,26 @@ from __future__ import annotations
 import posixpath
 from collections.abc import Iterator
 
-from ..model.cluster import Cluster, ClusterHost
+from ..model.cluster import Cluster, ClusterHost, include_if
 from ..model.facts import HostFacts, PostgresqlDataDir
-from .rule import Problem, rule
+from .rule import Problem, probed_host_rule, rule
 
 
-@rule("postgresql_data_dir", "postgresql_data_dir_mount", "postgresql_data_dir_moved")
-def check_data_directories(cluster: Cluster) -> Iterator[Problem]:
+@probed_host_rule(
+    "postgresql_data_dir", "postgresql_data_dir_mount", "postgresql_data_dir_moved", groups=["postgresql"]
+)
+def check_data_directories(host: ClusterHost, facts: HostFacts) -> Iterator[Problem]:
     """Reject data directories that contain unrelated data, are mount points, or differ from the current data location."""
-    for host, facts in cluster.list_probed_hosts("postgresql"):
-        if not host.is_platform_known or not host.settings.cluster_name:
-            continue
-        version, name = host.platform.postgresql, host.settings.cluster_name
-        wanted = posixpath.normpath(host.settings.patroni_data_dir)
-        yield from _check_directory_moved(host, facts, wanted, version)
-        for item in facts.postgresql_dirs:
-            if item.path == wanted:
-                yield from _check_directory_content(host, facts, item, version)
-            elif item.path.endswith(f"/{name}") and item.version and item.version != version:
-                yield _report_version_mismatch(host, facts, item, wanted, version)
+    if not host.is_platform_known or not host.settings.cluster_name:
+        return
+    version, name = host.platform.postgresql, host.settings.cluster_name
+    wanted = posixpath.normpath(host.settings.patroni_data_dir)
+    yield from _check_directory_moved(host, facts, wanted, version)
+    for item in facts.postgresql_dirs:
+        if item.path == wanted:
+            yield from _check_directory_content(host, facts, item, version)
+        elif item.path.endswith(f"/{name}") and item.version and item.version != version:
+            yield _report_version_mismatch(host, facts, item, wanted, version)
 
 
 @rule("recovery_unfinished")
@@ -57,7 +58,6 @@ def _report_version_mismatch(
         remedy = "Once you no longer need to roll back, run upgrade_postgresql.yml with -e upgrade_action=cleanup."
     return Problem(
         rule="postgresql_data_dir",
-        hosts=(host.name,),
         subject=item.path,
         found=f"PostgreSQL {item.version} data for cluster {host.settings.cluster_name}, {found}",
         allowed=f"a single data directory for the cluster ({wanted})",
@@ -76,7 +76,6 @@ def _check_directory_moved(host: ClusterHost, facts: HostFacts, wanted: str, ver
     if current.path != wanted and not (desired and desired.real and desired.real == current.real):
         yield Problem(
             rule="postgresql_data_dir_moved",
-            hosts=(host.name,),
             subject="patroni_data_dir",
             found=f"{wanted}, but the cluster's data is in {current.path}",
             allowed="the current data directory",
@@ -94,7 +93,6 @@ def _check_directory_content(
     if item.mount:
         yield Problem(
             rule="postgresql_data_dir_mount",
-            hosts=(host.name,),
             subject=item.path,
             found="a mount point" + (f" (via a symbolic link to {item.real})" if item.real != item.path else ""),
             allowed="a regular directory, because replica rebuilds and restores must rename or recreate it",
@@ -104,12 +102,12 @@ def _check_directory_content(
         )
     elif not item.empty and not ours and item.version != version:
         found = f"PostgreSQL {item.version} data" if item.version else "files that do not belong to PostgreSQL"
-        yield _report_unmanaged_data(host, item.path, found, f"PostgreSQL {version} data or an empty directory")
+        yield _report_unmanaged_data(item.path, found, f"PostgreSQL {version} data or an empty directory")
     elif not item.empty and not ours:
         found = (
             f"a cluster (system identifier {item.system_identifier or 'unreadable'}) that {_describe_data_owner(facts)}"
         )
-        yield _report_unmanaged_data(host, item.path, found, f"an empty directory or data for cluster {name}")
+        yield _report_unmanaged_data(item.path, found, f"an empty directory or data for cluster {name}")
 
 
 def _describe_data_owner(facts: HostFacts) -> str:
@@ -118,10 +116,9 @@ def _describe_data_owner(facts: HostFacts) -> str:
     return "is not managed by Patroni on this host"
 
 
-def _report_unmanaged_data(host: ClusterHost, path: str, found: str, allowed: str) -> Problem:
+def _report_unmanaged_data(path: str, found: str, allowed: str) -> Problem:
     return Problem(
         rule="postgresql_data_dir",
-        hosts=(host.name,),
         subject=path,
         found=found,
         allowed=allowed,
@@ -129,55 +126,40 @@ def _report_unmanaged_data(host: ClusterHost, path: str, found: str, allowed: st
     )
 
 
-@rule("postgresql_wal_dir")
-def check_wal_directories(cluster: Cluster) -> Iterator[Problem]:
+@probed_host_rule("postgresql_wal_dir", groups=["postgresql"])
+def check_wal_directories(host: ClusterHost, facts: HostFacts) -> Iterator[Problem]:
     """Reject a WAL directory that overlaps the data directory, and warn if a member's WAL is not in the configured location."""
-    for host, facts in cluster.list_probed_hosts("postgresql"):
-        if not host.is_platform_known:
-            continue
-        declared = host.settings.patroni_wal_dir
-        data = posixpath.normpath(host.settings.patroni_data_dir)
-        directory = posixpath.normpath(declared) if declared else ""
-        if directory and (
-            not directory.startswith("/") or f"{data}/".startswith(f"{directory}/") or directory.startswith(f"{data}/")
-        ):
-            yield _build_wal_dir_problem(
-                host,
-                declared,
-                f"an absolute path that does not overlap with {data}",
-                "Choose a directory on a separate file system.",
-            )
-            continue
-        requested = f"{directory}/{host.settings.cluster_name}" if directory else f"{data}/pg_wal"
-        for item in facts.postgresql_dirs:
-            if (
-                item.path == data
-                and item.wal
-                and item.wal not in (requested, f"{item.real}/pg_wal" if not directory else requested)
-            ):
-                yield _build_wal_dir_problem(
-                    host,
-                    f"WAL in {item.wal}",
-                    requested,
-                    "Reinitialize the affected members one at a time, starting with the replicas: "
-                    f"patronictl reinit {host.settings.cluster_name} {host.name}.",
-                    warning=True,
-                )
-
-
-def _build_wal_dir_problem(host: ClusterHost, found: str, allowed: str, remedy: str, warning: bool = False) -> Problem:
-    return Problem("patroni_wal_dir", found, allowed, remedy, (host.name,), warning=warning)
-
-
-@rule("locale_missing")
-def check_locales(cluster: Cluster) -> Iterator[Problem]:
-    """Reject missing locales, which would cause initdb to fail and prevent a replica from opening its databases."""
-    for host, facts in cluster.list_probed_hosts("postgresql"):
-        for name in facts.missing_locales:
+    if not host.is_platform_known:
+        return
+    declared = host.settings.patroni_wal_dir
+    data = posixpath.normpath(host.settings.patroni_data_dir)
+    directory = posixpath.normpath(declared) if declared else ""
+    if directory and (
+        not directory.startswith("/") or f"{data}/".startswith(f"{directory}/") or directory.startswith(f"{data}/")
+    ):
+        allowed = f"an absolute path that does not overlap with {data}"
+        yield Problem("patroni_wal_dir", declared, allowed, "Choose a directory on a separate file system.")
+        return
+    requested = f"{directory}/{host.settings.cluster_name}" if directory else f"{data}/pg_wal"
+    for item in facts.postgresql_dirs:
+        if item.path == data and item.wal not in ("", requested, *include_if(not directory, f"{item.real}/pg_wal")):
             yield Problem(
-                hosts=(host.name,),
-                subject="patroni_initdb",
-                found=f"the locale {name} is not installed",
-                allowed="a locale available on every PostgreSQL host (see locale -a)",
-                remedy=f"Install the locales package, add {name} to /etc/locale.gen and run locale-gen, or use C.UTF-8.",
+                "patroni_wal_dir",
+                f"WAL in {item.wal}",
+                requested,
+                "Reinitialize the affected members one at a time, starting with the replicas: "
+                f"patronictl reinit {host.settings.cluster_name} {host.name}.",
+                warning=True,
             )
+
+
+@probed_host_rule("locale_missing", groups=["postgresql"])
+def check_locales(host: ClusterHost, facts: HostFacts) -> Iterator[Problem]:
+    """Reject missing locales, which would cause initdb to fail and prevent a replica from opening its databases."""
+    for name in facts.missing_locales:
+        yield Problem(
+            subject="patroni_initdb",
+            found=f"the locale {name} is not installed",
+            allowed="a locale available on every PostgreSQL host (see locale -a)",
+            remedy=f"Install the locales package, add {name} to /etc/locale.gen and run locale-gen, or use C.UTF-8.",
+        )

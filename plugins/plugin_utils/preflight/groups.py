@@ -68,18 +68,13 @@ def check_group_names(cluster: Cluster) -> Iterator[Problem]:
                 allowed=", ".join(GROUPS),
                 remedy=f"Rename it to {similar}, or list it in preflight_extra_groups if the name is intentional.",
             )
-        elif set(names) - with_role:
-            unmanaged = sorted(set(names) - with_role)
+        elif unmanaged := sorted(set(names) - with_role):
+            fix = f"Move these hosts to the {similar} group" if similar else "Move these hosts to a separate inventory"
             yield Problem(
                 subject=f"group {group}",
                 found=f"an unknown group with hosts outside the collection's groups: {', '.join(unmanaged)}",
                 allowed=f"{', '.join(GROUPS)}, or a custom group containing only hosts from those groups",
-                remedy=(
-                    f"Move these hosts to the {similar} group"
-                    if similar
-                    else "Move these hosts to a separate inventory"
-                )
-                + ", or list the group in preflight_extra_groups.",
+                remedy=f"{fix}, or list the group in preflight_extra_groups.",
             )
 
 

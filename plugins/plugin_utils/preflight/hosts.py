@@ -12,7 +12,7 @@ from ..model import role_specs, tuning
 from ..model.cluster import Cluster, ClusterHost
 from ..model.facts import HostFacts
 from ..model.services import DATA_PATHS
-from .rule import Problem, rule
+from .rule import Problem, probed_host_rule, rule
 
 _MIB = 1024 * 1024
 
@@ -42,54 +42,47 @@ def parse_valkey_mib(text: object) -> float | None:
     return None if size is None else size / _MIB
 
 
-@rule("os_release", "python_version", "systemd")
-def check_operating_system(cluster: Cluster) -> Iterator[Problem]:
+@probed_host_rule("os_release", "python_version", "systemd")
+def check_operating_system(host: ClusterHost, facts: HostFacts) -> Iterator[Problem]:
     """Reject unsupported OS releases, hosts without systemd, and outdated Python versions."""
-    known = ", ".join(f"{one['os'].title()} {name}" for name, one in role_specs.load_os_releases().items())
-    for host, facts in cluster.list_probed_hosts():
-        release = role_specs.load_os_releases().get(facts.release)
-        is_supported = release is not None and release["os"] == facts.os_id
-        if release and is_supported and release.get("untested"):
-            accepted = host.settings.host_allow_untested_os
-            yield Problem(
-                rule="os_release",
-                hosts=(host.name,),
-                subject="operating system",
-                found=f"{facts.os_name}, which has not been tested with this collection",
-                allowed="Debian, or Ubuntu if host_allow_untested_os is enabled",
-                remedy="Test failover and restore on this platform."
-                if accepted
-                else "Set host_allow_untested_os to true.",
-                warning=accepted,
-            )
-        if not is_supported:
-            yield _build_host_problem(
-                "os_release",
-                host,
-                "operating system",
-                facts.os_name or "unknown",
-                known,
-                "Install one of these releases.",
-            )
-        if not facts.systemd:
-            yield _build_host_problem(
-                "systemd",
-                host,
-                "PID 1",
-                "a process other than systemd",
-                "systemd, which runs and supervises all services",
-                "Use systemd as the init system.",
-            )
-        version = tuple(int(part) for part in re.findall(r"\d+", facts.python)[:2])
-        if version and version < _OLDEST_PYTHON:
-            yield _build_host_problem(
-                "python_version",
-                host,
-                "python",
-                facts.python,
-                "3.11 or newer",
-                "Set ansible_python_interpreter to the distribution's Python.",
-            )
+    release = role_specs.load_os_releases().get(facts.release)
+    is_supported = release is not None and release["os"] == facts.os_id
+    if release and is_supported and release.get("untested"):
+        accepted = host.settings.host_allow_untested_os
+        yield Problem(
+            rule="os_release",
+            subject="operating system",
+            found=f"{facts.os_name}, which has not been tested with this collection",
+            allowed="Debian, or Ubuntu if host_allow_untested_os is enabled",
+            remedy="Test failover and restore on this platform." if accepted else "Set host_allow_untested_os to true.",
+            warning=accepted,
+        )
+    if not is_supported:
+        known = ", ".join(f"{one['os'].title()} {name}" for name, one in role_specs.load_os_releases().items())
+        yield Problem(
+            rule="os_release",
+            subject="operating system",
+            found=facts.os_name or "unknown",
+            allowed=known,
+            remedy="Install one of these releases.",
+        )
+    if not facts.systemd:
+        yield Problem(
+            rule="systemd",
+            subject="PID 1",
+            found="a process other than systemd",
+            allowed="systemd, which runs and supervises all services",
+            remedy="Use systemd as the init system.",
+        )
+    version = tuple(int(part) for part in re.findall(r"\d+", facts.python)[:2])
+    if version and version < _OLDEST_PYTHON:
+        yield Problem(
+            rule="python_version",
+            subject="python",
+            found=facts.python,
+            allowed="3.11 or newer",
+            remedy="Set ansible_python_interpreter to the distribution's Python.",
+        )
 
 
 @rule("postgresql_version", "postgresql_version_mixed", "postgresql_release_mixed")
@@ -103,19 +96,14 @@ def check_postgresql_versions(cluster: Cluster) -> Iterator[Problem]:
         declared, wanted = str(host.settings.cluster_postgresql_version or ""), host.platform.postgresql
         versions.setdefault(wanted, []).append(host.name)
         releases.setdefault(facts.release, []).append(host.name)
-        rejected = (host, "cluster_postgresql_version", declared)
         if declared and declared not in POSTGRESQL_MAJORS:
-            yield _build_host_problem(
-                "postgresql_version", *rejected, ", ".join(POSTGRESQL_MAJORS), "Choose one of these major versions."
-            )
+            allowed, remedy = ", ".join(POSTGRESQL_MAJORS), "Choose one of these major versions."
         elif declared and declared != wanted:
             upgrade = ", or run upgrade_postgresql.yml" if int(declared) > int(wanted) else ""
-            yield _build_host_problem(
-                "postgresql_version",
-                *rejected,
-                f"{wanted}, the version of the existing cluster",
-                f"Set it to {wanted}{upgrade}.",
-            )
+            allowed, remedy = f"{wanted}, the version of the existing cluster", f"Set it to {wanted}{upgrade}."
+        else:
+            continue
+        yield Problem("cluster_postgresql_version", declared, allowed, remedy, (host.name,), rule="postgresql_version")
     if len(versions) > 1:
         yield Problem(
             rule="postgresql_version_mixed",
@@ -138,23 +126,21 @@ def _format_hosts_by_value(hosts: Mapping[str, list[str]]) -> str:
     return "; ".join(f"{what} on {', '.join(names)}" for what, names in sorted(hosts.items()))
 
 
-@rule("time_sync")
-def check_time_synchronization(cluster: Cluster) -> Iterator[Problem]:
+@probed_host_rule("time_sync")
+def check_time_synchronization(host: ClusterHost, facts: HostFacts) -> Iterator[Problem]:
     """Reject hosts whose kernel reports an unsynchronized clock.
 
     This is only a warning in containers, which share their host's clock, or if the `host` role will install chrony.
     """
-    for host, facts in cluster.list_probed_hosts():
-        if facts.synchronized is False:
-            installs_chrony = host.settings.host_time_sync
-            yield Problem(
-                hosts=(host.name,),
-                subject="clock",
-                found="the system clock is not synchronized" + (f" ({facts.container})" if facts.container else ""),
-                allowed="a clock synchronized by chrony, ntpd or systemd-timesyncd",
-                remedy=_suggest_time_sync_fix(facts, installs_chrony),
-                warning=bool(facts.container) or installs_chrony,
-            )
+    if facts.synchronized is False:
+        installs_chrony = host.settings.host_time_sync
+        yield Problem(
+            subject="clock",
+            found="the system clock is not synchronized" + (f" ({facts.container})" if facts.container else ""),
+            allowed="a clock synchronized by chrony, ntpd or systemd-timesyncd",
+            remedy=_suggest_time_sync_fix(facts, installs_chrony),
+            warning=bool(facts.container) or installs_chrony,
+        )
 
 
 def _suggest_time_sync_fix(facts: HostFacts, installs_chrony: bool) -> str:
@@ -165,36 +151,33 @@ def _suggest_time_sync_fix(facts: HostFacts, installs_chrony: bool) -> str:
     return "Set host_time_sync to true, or install chrony and make sure that it can reach its NTP servers."
 
 
-@rule("memory", "memory_forks")
-def check_memory_limits(cluster: Cluster) -> Iterator[Problem]:
+@probed_host_rule("memory", "memory_forks")
+def check_memory_limits(host: ClusterHost, facts: HostFacts) -> Iterator[Problem]:
     """Reject Valkey and PostgreSQL memory limits whose total exceeds the host's usable memory."""
-    for host, facts in cluster.list_probed_hosts():
-        if not facts.memory_limit_mib:
-            continue
-        valkey = dict(_list_valkey_memory_limits(host, facts.memory_limit_mib))
-        parts = [*valkey.items(), *_list_shared_buffers(host, facts.memory_limit_mib)]
-        total = sum(size for _name, size in parts)
-        usable = facts.memory_limit_mib * _USABLE
-        if total > usable:
-            listed = ", ".join(f"{name} {size:.0f} MiB" for name, size in parts)
-            yield _build_host_problem(
-                "memory",
-                host,
-                "memory limits",
-                f"{listed}; total {total:.0f} MiB",
-                f"at most {usable:.0f} MiB (90% of the host's {facts.memory_limit_mib} MiB)",
-                "Lower the limits, move a service to another host, or add memory.",
-            )
-        elif host.is_in_group("postgresql") and (peak := total + sum(valkey.values())) > usable:
-            yield Problem(
-                rule="memory_forks",
-                hosts=(host.name,),
-                subject="memory limits",
-                found=f"up to {peak:.0f} MiB, because Valkey's memory use can double during a snapshot or an AOF rewrite",
-                allowed=f"{usable:.0f} MiB on a host that also runs PostgreSQL",
-                remedy="Lower valkey_memory_fraction, maxmemory or shared_buffers, or add memory.",
-                warning=True,
-            )
+    if not facts.memory_limit_mib:
+        return
+    valkey = dict(_list_valkey_memory_limits(host, facts.memory_limit_mib))
+    parts = [*valkey.items(), *_list_shared_buffers(host, facts.memory_limit_mib)]
+    total = sum(size for _name, size in parts)
+    usable = facts.memory_limit_mib * _USABLE
+    if total > usable:
+        listed = ", ".join(f"{name} {size:.0f} MiB" for name, size in parts)
+        yield Problem(
+            rule="memory",
+            subject="memory limits",
+            found=f"{listed}; total {total:.0f} MiB",
+            allowed=f"at most {usable:.0f} MiB (90% of the host's {facts.memory_limit_mib} MiB)",
+            remedy="Lower the limits, move a service to another host, or add memory.",
+        )
+    elif host.is_in_group("postgresql") and (peak := total + sum(valkey.values())) > usable:
+        yield Problem(
+            rule="memory_forks",
+            subject="memory limits",
+            found=f"up to {peak:.0f} MiB, because Valkey's memory use can double during a snapshot or an AOF rewrite",
+            allowed=f"{usable:.0f} MiB on a host that also runs PostgreSQL",
+            remedy="Lower valkey_memory_fraction, maxmemory or shared_buffers, or add memory.",
+            warning=True,
+        )
 
 
 def _list_valkey_memory_limits(host: ClusterHost, memory_mib: int) -> Iterator[tuple[str, float]]:
@@ -217,21 +200,18 @@ def _list_shared_buffers(host: ClusterHost, memory_mib: int) -> Iterator[tuple[s
         yield "shared_buffers", size
 
 
-@rule("watchdog")
-def check_watchdog(cluster: Cluster) -> Iterator[Problem]:
+@probed_host_rule("watchdog", groups=["postgresql"])
+def check_watchdog(host: ClusterHost, facts: HostFacts) -> Iterator[Problem]:
     """Reject a required watchdog that Patroni cannot use, because the member could never be the primary."""
-    for host, facts in cluster.list_probed_hosts("postgresql"):
-        if host.settings.patroni_watchdog == "required":
-            found, remedy = _diagnose_watchdog(facts)
-            if found:
-                yield _build_host_problem(
-                    "watchdog",
-                    host,
-                    "patroni_watchdog",
-                    f"required, but {host.settings.patroni_watchdog_device} {found}",
-                    "a device that Patroni can arm and disarm",
-                    f"{remedy}, or set patroni_watchdog to off.",
-                )
+    if host.settings.patroni_watchdog == "required":
+        found, remedy = _diagnose_watchdog(facts)
+        if found:
+            yield Problem(
+                subject="patroni_watchdog",
+                found=f"required, but {host.settings.patroni_watchdog_device} {found}",
+                allowed="a device that Patroni can arm and disarm",
+                remedy=f"{remedy}, or set patroni_watchdog to off.",
+            )
 
 
 def _diagnose_watchdog(facts: HostFacts) -> tuple[str, str]:
@@ -253,92 +233,61 @@ def _diagnose_watchdog(facts: HostFacts) -> tuple[str, str]:
     return "", ""
 
 
-@rule("disk_read_only", "disk_space")
-def check_disks(cluster: Cluster) -> Iterator[Problem]:
+@probed_host_rule("disk_read_only", "disk_space")
+def check_disks(host: ClusterHost, facts: HostFacts) -> Iterator[Problem]:
     """Reject data paths on read-only or nearly full file systems."""
-    for host, facts in cluster.list_probed_hosts():
-        paths = {path for group, path in DATA_PATHS.items() if group in host.groups}
-        if host.is_in_group("postgresql") and host.is_platform_known:
-            paths.add(host.settings.patroni_data_dir)
-        if host.is_in_group("etcd"):
-            paths.add(host.settings.etcd_data_dir)
-        seen: set[str] = set()
-        for item in facts.filesystems:
-            if item.path not in paths or item.mount in seen:
-                continue
-            seen.add(item.mount)
-            if item.read_only:
-                yield _build_host_problem(
-                    "disk_read_only",
-                    host,
-                    item.path,
-                    f"a read-only file system ({item.mount})",
-                    "a writable file system",
-                    "Check the kernel log for disk errors, then remount the file system read-write.",
-                )
-            elif item.free_mib < host.settings.preflight_free_mib:
-                yield _build_host_problem(
-                    "disk_space",
-                    host,
-                    item.path,
-                    f"{item.free_mib} MiB free of {item.size_mib} MiB ({item.mount})",
-                    f"at least {host.settings.preflight_free_mib} MiB free (preflight_free_mib)",
-                    "Free up disk space, or mount a larger file system.",
-                )
+    paths = {path for group, path in DATA_PATHS.items() if group in host.groups}
+    if host.is_in_group("postgresql") and host.is_platform_known:
+        paths.add(host.settings.patroni_data_dir)
+    if host.is_in_group("etcd"):
+        paths.add(host.settings.etcd_data_dir)
+    seen: set[str] = set()
+    for item in facts.filesystems:
+        if item.path not in paths or item.mount in seen:
+            continue
+        seen.add(item.mount)
+        if item.read_only:
+            yield Problem(
+                rule="disk_read_only",
+                subject=item.path,
+                found=f"a read-only file system ({item.mount})",
+                allowed="a writable file system",
+                remedy="Check the kernel log for disk errors, then remount the file system read-write.",
+            )
+        elif item.free_mib < host.settings.preflight_free_mib:
+            yield Problem(
+                rule="disk_space",
+                subject=item.path,
+                found=f"{item.free_mib} MiB free of {item.size_mib} MiB ({item.mount})",
+                allowed=f"at least {host.settings.preflight_free_mib} MiB free (preflight_free_mib)",
+                remedy="Free up disk space, or mount a larger file system.",
+            )
 
 
-@rule("etcd_data_dir", "valkey_data_dir")
-def check_unmanaged_data(cluster: Cluster) -> Iterator[Problem]:
-    """Reject data directories that contain unrelated data, which must never be overwritten."""
-    for host, facts in cluster.list_probed_hosts():
-        if host.is_in_group("etcd"):
-            yield from _check_etcd_directories(host, facts)
-        if host.is_in_group("valkey"):
-            yield from _check_valkey_directories(host, facts)
-
-
-def _check_etcd_directories(host: ClusterHost, facts: HostFacts) -> Iterator[Problem]:
-    """Check that both the desired and the currently configured data directory belong to this cluster."""
+@probed_host_rule("etcd_data_dir", groups=["etcd"])
+def check_etcd_directories(host: ClusterHost, facts: HostFacts) -> Iterator[Problem]:
+    """Reject unrelated data, which must never be overwritten, in the desired and the currently configured data directory."""
     name = host.settings.cluster_name
     wanted = host.settings.etcd_data_dir
     for item in facts.etcd_dirs:
         ours = item.path == wanted and item.configured and item.owner == name
         if name and item.populated and not ours and (item.path == wanted or item.configured):
-            owner = f"of the cluster {item.owner}" if item.owner else "of an unknown cluster"
-            yield _report_unmanaged_data(
-                "etcd_data_dir",
-                host,
-                item.path,
-                f"an etcd member {owner}",
-                f"an empty directory or data for cluster {name}",
+            found = (
+                f"an etcd member of the cluster {item.owner}" if item.owner else "an etcd member of an unknown cluster"
             )
+            yield _report_unmanaged_data(item.path, found, f"an empty directory or data for cluster {name}")
 
 
-def _check_valkey_directories(host: ClusterHost, facts: HostFacts) -> Iterator[Problem]:
+@probed_host_rule("valkey_data_dir", groups=["valkey"])
+def check_valkey_directories(host: ClusterHost, facts: HostFacts) -> Iterator[Problem]:
+    """Reject unrelated data in the directory of an instance."""
     ports = set(map(str, host.valkey_ports))
     for item in facts.valkey_dirs:
         if item.path.rsplit("/", 1)[-1] in ports and item.populated and item.owner not in ("cluster", "replication"):
-            yield _report_unmanaged_data(
-                "valkey_data_dir",
-                host,
-                item.path,
-                "data that does not belong to any managed instance on this host",
-                "an empty directory or data from a managed instance",
-            )
+            found = "data that does not belong to any managed instance on this host"
+            yield _report_unmanaged_data(item.path, found, "an empty directory or data from a managed instance")
 
 
-def _report_unmanaged_data(rule: str, host: ClusterHost, path: str, found: str, allowed: str) -> Problem:
-    return _build_host_problem(
-        rule,
-        host,
-        path,
-        found,
-        allowed,
-        "If the data is no longer in use, move it elsewhere. Otherwise, use a different host or data directory.",
-    )
-
-
-def _build_host_problem(rule: str, host: ClusterHost, subject: str, *texts: str) -> Problem:
-    """Build a problem for one host. The remaining arguments are found, allowed and remedy."""
-    found, allowed, remedy = texts
-    return Problem(rule=rule, hosts=(host.name,), subject=subject, found=found, allowed=allowed, remedy=remedy)
+def _report_unmanaged_data(path: str, found: str, allowed: str) -> Problem:
+    remedy = "If the data is no longer in use, move it elsewhere. Otherwise, use a different host or data directory."
+    return Problem(path, found, allowed, remedy)

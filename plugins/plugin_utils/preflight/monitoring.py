@@ -8,9 +8,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ..model.cluster import Cluster
+from ..model.cluster import Cluster, ClusterHost
+from ..model.facts import HostFacts
 from ..model.services import DATA_PATHS
-from .rule import Problem, rule
+from .rule import Problem, host_rule, probed_host_rule, rule
 
 RECEIVERS = frozenset(
     f"{name}_configs"
@@ -31,53 +32,46 @@ RECEIVERS = frozenset(
 )
 
 
-@rule("monitoring_receiver")
-def check_alert_receivers(cluster: Cluster) -> Iterator[Problem]:
+@host_rule("monitoring_receiver", groups=["monitoring"])
+def check_alert_receivers(host: ClusterHost) -> Iterator[Problem]:
     """Reject receiver types that Alertmanager does not support, and email recipients without an SMTP server."""
-    for host in cluster.list_hosts("monitoring"):
-        if unknown := sorted(set(host.settings.monitoring_receiver) - RECEIVERS):
-            allowed = ", ".join(sorted(RECEIVERS))
-            yield Problem("monitoring_receiver", ", ".join(unknown), allowed, "Correct the name.", (host.name,))
-        lacking = {"host", "from"} - set(host.settings.monitoring_smtp)
-        if host.settings.monitoring_email_to and lacking:
-            found = f"recipients are set, but monitoring_smtp is missing {' and '.join(sorted(lacking))}"
-            yield Problem(
-                "monitoring_email_to", found, "an SMTP host and a sender address", "Set monitoring_smtp.", (host.name,)
-            )
+    if unknown := sorted(set(host.settings.monitoring_receiver) - RECEIVERS):
+        allowed = ", ".join(sorted(RECEIVERS))
+        yield Problem("monitoring_receiver", ", ".join(unknown), allowed, "Correct the name.")
+    lacking = {"host", "from"} - set(host.settings.monitoring_smtp)
+    if host.settings.monitoring_email_to and lacking:
+        found = f"recipients are set, but monitoring_smtp is missing {' and '.join(sorted(lacking))}"
+        yield Problem("monitoring_email_to", found, "an SMTP host and a sender address", "Set monitoring_smtp.")
 
 
-@rule("monitoring_retention")
-def check_metrics_retention(cluster: Cluster) -> Iterator[Problem]:
+@probed_host_rule("monitoring_retention", groups=["monitoring"])
+def check_metrics_retention(host: ClusterHost, facts: HostFacts) -> Iterator[Problem]:
     """Reject a retention size larger than the file system."""
-    for host, facts in cluster.list_probed_hosts("monitoring"):
-        wanted = host.settings.monitoring_retention_gibibytes
-        for item in facts.filesystems:
-            if item.path == DATA_PATHS["monitoring"] and wanted * 1024 > item.size_mib:
-                yield Problem(
-                    hosts=(host.name,),
-                    subject="monitoring_retention_gibibytes",
-                    found=f"{wanted:g} GiB on a {item.size_mib / 1024:.1f} GiB file system ({item.mount})",
-                    allowed="less than the file system size",
-                    remedy="Lower the retention size, or mount a larger file system.",
-                )
-
-
-@rule("monitoring_target")
-def check_scrape_targets(cluster: Cluster) -> Iterator[Problem]:
-    """Warn about unreachable scrape targets. This is not an error, because the run itself may open the managed firewall."""
-    for host, facts in cluster.list_probed_hosts():
-        ports: dict[tuple[str, str, str], list[str]] = {}
-        for target in facts.unreached:
-            ports.setdefault((target.host, target.address, target.reason), []).append(str(target.port))
-        for (name, address, reason), closed in ports.items():
+    wanted = host.settings.monitoring_retention_gibibytes
+    for item in facts.filesystems:
+        if item.path == DATA_PATHS["monitoring"] and wanted * 1024 > item.size_mib:
             yield Problem(
-                hosts=(host.name,),
-                subject="",
-                found=f"cannot reach {name} ({address}) on port {', '.join(closed)}: {reason}",
-                allowed="connectivity from the monitoring host to all scrape targets",
-                remedy="Check routing and external firewalls between the hosts. site.yml updates the managed firewall automatically.",
-                warning=True,
+                subject="monitoring_retention_gibibytes",
+                found=f"{wanted:g} GiB on a {item.size_mib / 1024:.1f} GiB file system ({item.mount})",
+                allowed="less than the file system size",
+                remedy="Lower the retention size, or mount a larger file system.",
             )
+
+
+@probed_host_rule("monitoring_target")
+def check_scrape_targets(host: ClusterHost, facts: HostFacts) -> Iterator[Problem]:
+    """Warn about unreachable scrape targets. This is not an error, because the run itself may open the managed firewall."""
+    ports: dict[tuple[str, str, str], list[str]] = {}
+    for target in facts.unreached:
+        ports.setdefault((target.host, target.address, target.reason), []).append(str(target.port))
+    for (name, address, reason), closed in ports.items():
+        yield Problem(
+            subject="",
+            found=f"cannot reach {name} ({address}) on port {', '.join(closed)}: {reason}",
+            allowed="connectivity from the monitoring host to all scrape targets",
+            remedy="Check routing and external firewalls between the hosts. site.yml updates the managed firewall automatically.",
+            warning=True,
+        )
 
 
 @rule("monitoring_export_dir")

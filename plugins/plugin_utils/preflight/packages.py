@@ -11,7 +11,8 @@ from ...module_utils.host.apt import versions
 from .. import package_source
 from ..model import role_specs
 from ..model.cluster import Cluster, ClusterHost
-from .rule import Problem, rule
+from ..model.facts import HostFacts
+from .rule import Problem, probed_host_rule, rule
 
 _COMPONENTS = {"postgresql": "patroni", "etcd": "etcd", "balancer": "pgbouncer", "valkey": "valkey"}
 # Instructions for disabling the optional feature behind each package list.
@@ -23,18 +24,17 @@ _OPTIONAL = {
 }
 
 
-@rule("package_source")
-def check_package_source(cluster: Cluster) -> Iterator[Problem]:
+@probed_host_rule("package_source")
+def check_package_source(host: ClusterHost, facts: HostFacts) -> Iterator[Problem]:
     """Reject a package source that is malformed, unreachable, or signed with the wrong key."""
-    for host, facts in cluster.list_probed_hosts():
-        found, allowed = facts.source_error, "a reachable APT repository signed with the configured key"
-        remedy = "Correct the repository URL, suite or signing key."
-        try:
-            package_source.render_package_source(host.settings.host_package_source, facts.release)
-        except OperationError as error:
-            found, allowed, remedy = error.problem, package_source.ALLOWED, error.remedy
-        if found:
-            yield Problem("host_package_source", found, allowed, remedy, (host.name,))
+    found, allowed = facts.source_error, "a reachable APT repository signed with the configured key"
+    remedy = "Correct the repository URL, suite or signing key."
+    try:
+        package_source.render_package_source(host.settings.host_package_source, facts.release)
+    except OperationError as error:
+        found, allowed, remedy = error.problem, package_source.ALLOWED, error.remedy
+    if found:
+        yield Problem("host_package_source", found, allowed, remedy)
 
 
 @rule("package_version")
@@ -61,24 +61,22 @@ def check_component_versions(cluster: Cluster) -> Iterator[Problem]:
             yield Problem(f"package {versions.PACKAGES[name]}", found[name], allowed, remedy, (host.name,))
 
 
-@rule("package_unavailable")
-def check_package_availability(cluster: Cluster) -> Iterator[Problem]:
+@probed_host_rule("package_unavailable")
+def check_package_availability(host: ClusterHost, facts: HostFacts) -> Iterator[Problem]:
     """Reject hosts whose required packages are missing from their sources or cannot be installed."""
-    for host, facts in cluster.list_probed_hosts():
-        release = facts.os_name or facts.release
-        for item in facts.unavailable:
-            if item.package:
-                found = f"no such package in the APT repositories for {release}"
-                found += f" (apt-get update reported: {item.reason})" if item.reason else ""
-            else:
-                found = f"packages that cannot be installed together on {release}: {item.reason}"
-            yield Problem(
-                hosts=(host.name,),
-                subject=f"package {item.package}" if item.package else "packages",
-                found=found,
-                allowed="all packages required by the host's groups and enabled features",
-                remedy=_suggest_missing_package_fix(host, item.package, item.reason),
-            )
+    release = facts.os_name or facts.release
+    for item in facts.unavailable:
+        if item.package:
+            found = f"no such package in the APT repositories for {release}"
+            found += f" (apt-get update reported: {item.reason})" if item.reason else ""
+        else:
+            found = f"packages that cannot be installed together on {release}: {item.reason}"
+        yield Problem(
+            subject=f"package {item.package}" if item.package else "packages",
+            found=found,
+            allowed="all packages required by the host's groups and enabled features",
+            remedy=_suggest_missing_package_fix(host, item.package, item.reason),
+        )
 
 
 def _suggest_missing_package_fix(host: ClusterHost, package: str, reason: str) -> str:

@@ -12,7 +12,7 @@ from ..applications.pools import SESSION_SUFFIX, list_pools
 from ..grammar.definitions import NETWORK, split_hba_line
 from ..grammar.matching import find_violations
 from ..model.cluster import Cluster, ClusterHost, get_entry_names
-from .rule import Problem, rule
+from .rule import Problem, host_rule, rule
 
 # PgBouncer's MAX_DBNAME minus the terminating null byte.
 _LONGEST_NAME = 63
@@ -67,21 +67,19 @@ def check_database_names(cluster: Cluster) -> Iterator[Problem]:
             )
 
 
-@rule("database_shadowed")
-def check_shadowed_databases(cluster: Cluster) -> Iterator[Problem]:
+@host_rule("database_shadowed", groups=["postgresql", "balancer"])
+def check_shadowed_databases(host: ClusterHost) -> Iterator[Problem]:
     """Reject a database that is shadowed by a PgBouncer alias, such as orderdb_ro when orderdb also exists."""
-    for host in cluster.list_hosts("postgresql", "balancer"):
-        declared = get_entry_names(host.settings.declared_objects.databases)
-        for alias, target in sorted(_map_pgbouncer_aliases(host).items()):
-            if alias in declared and alias != target:
-                yield Problem(
-                    hosts=(host.name,),
-                    subject="patroni_databases",
-                    found=f"the database {alias} is shadowed by a PgBouncer alias for {target}",
-                    allowed="a database name that does not conflict with a pool alias",
-                    remedy=f"Rename the database, remove {target} from pgbouncer_read_only_databases or pgbouncer_session_databases, "
-                    "or correct the pgbouncer_databases entry.",
-                )
+    declared = get_entry_names(host.settings.declared_objects.databases)
+    for alias, target in sorted(_map_pgbouncer_aliases(host).items()):
+        if alias in declared and alias != target:
+            yield Problem(
+                subject="patroni_databases",
+                found=f"the database {alias} is shadowed by a PgBouncer alias for {target}",
+                allowed="a database name that does not conflict with a pool alias",
+                remedy=f"Rename the database, remove {target} from pgbouncer_read_only_databases or pgbouncer_session_databases, "
+                "or correct the pgbouncer_databases entry.",
+            )
 
 
 def _map_pgbouncer_aliases(host: ClusterHost) -> dict[str, str]:
@@ -99,19 +97,17 @@ def _list_database_names(host: ClusterHost) -> Iterator[tuple[str, str, bool]]:
             yield f"{variable}[{index}].name", name, entries is declared.pools
 
 
-@rule("hba_line")
-def check_hba_lines(cluster: Cluster) -> Iterator[Problem]:
+@host_rule("hba_line", groups=["postgresql"])
+def check_hba_lines(host: ClusterHost) -> Iterator[Problem]:
     """Reject patroni_hba lines that are invalid or would block the cluster's internal connections."""
-    for host in cluster.list_hosts("postgresql"):
-        for index, line in enumerate(host.settings.patroni_hba):
-            if error := find_hba_error(line):
-                yield Problem(
-                    hosts=(host.name,),
-                    subject=f"patroni_hba[{index}]",
-                    found=f"{line!r}: {error}",
-                    allowed="TYPE DATABASE USER [ADDRESS] METHOD for application users only; the role generates the internal rules",
-                    remedy="Correct or remove the line.",
-                )
+    for index, line in enumerate(host.settings.patroni_hba):
+        if error := find_hba_error(line):
+            yield Problem(
+                subject=f"patroni_hba[{index}]",
+                found=f"{line!r}: {error}",
+                allowed="TYPE DATABASE USER [ADDRESS] METHOD for application users only; the role generates the internal rules",
+                remedy="Correct or remove the line.",
+            )
 
 
 def find_hba_error(line: str) -> str:
@@ -147,7 +143,7 @@ def _parse_hba_method(words: list[str]) -> tuple[str, str]:
 def _find_hba_lockout(words: list[str], method: str) -> str:
     databases, users = set(words[1].split(",")), set(words[2].split(","))
     if "replication" in databases:
-        # The generated rules come first and cover the members. object other rule could let unauthorized clients copy the data.
+        # The generated rules come first and cover the members. Any other rule could let unauthorized clients copy the data.
         return "replication rules are managed by the role, and this line could lock out members or allow unauthorized connections"
     # Quotes make a keyword an ordinary name, but do not change a name.
     if reserved := {user.strip('"') for user in users} & reserved_users.POSTGRESQL:
@@ -175,8 +171,7 @@ def check_pool_sizes(cluster: Cluster) -> Iterator[Problem]:
     taken = servers[0].settings.patroni_max_connections
     free = taken - _SUPERUSER_RESERVED - _INTERNAL_CONNECTIONS
     pools = {host.name: _count_pool_connections(host) for host in balancers}
-    largest = sum(largest for largest, _all in pools.values())
-    everything = sum(all_of for _largest, all_of in pools.values())
+    largest, everything = map(sum, zip(*pools.values(), strict=True))
     what = f"max_connections {taken} minus {_SUPERUSER_RESERVED + _INTERNAL_CONNECTIONS} for Patroni, checks and administration"
     if largest > free:
         yield Problem(

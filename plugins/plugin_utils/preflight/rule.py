@@ -3,11 +3,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
-from dataclasses import dataclass
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, replace
 from typing import NamedTuple
 
-from ..model.cluster import Cluster
+from ..model.cluster import Cluster, ClusterHost
+from ..model.facts import HostFacts
 
 _SHOWN_HOSTS = 6
 
@@ -66,3 +67,25 @@ class Rule(NamedTuple):
 def rule(*names: str) -> Callable[[Callable[[Cluster], Iterator[Problem]]], Rule]:
     """Declare a function as a rule. No other registration is needed. It ends early if it reads an unusable variable."""
     return lambda check: Rule(check, names)
+
+
+def host_rule(*names: str, groups: Sequence[str] = ()) -> Callable[[Callable[[ClusterHost], Iterator[Problem]]], Rule]:
+    """Declare a rule that checks one host at a time, by default in all groups. Its problems are reported for that host."""
+
+    def declare(check: Callable[[ClusterHost], Iterator[Problem]]) -> Rule:
+        def check_hosts(cluster: Cluster) -> Iterator[Problem]:
+            for host in cluster.list_hosts(*groups):
+                yield from (replace(problem, hosts=(host.name,)) for problem in check(host))
+
+        return Rule(check_hosts, names)
+
+    return declare
+
+
+def probed_host_rule(
+    *names: str, groups: Sequence[str] = ()
+) -> Callable[[Callable[[ClusterHost, HostFacts], Iterator[Problem]]], Rule]:
+    """Declare a host_rule that also receives the host's facts, and skips hosts that have not been probed."""
+    return lambda check: host_rule(*names, groups=groups)(
+        lambda host: check(host, host.facts) if host.facts else iter(())
+    )

@@ -7,12 +7,12 @@ import contextlib
 from collections.abc import Iterator
 
 from ..model import role_specs
-from ..model.cluster import Cluster
+from ..model.cluster import Cluster, ClusterHost
 from ..model.patroni import get_declared_timeouts
 from ..model.schema import Document, to_integer
 from ..model.settings import DECLARED, PORT_PREFIX
 from ..model.variables import VariableError
-from .rule import Problem, rule
+from .rule import Problem, host_rule, rule
 
 # Patroni silently raises lower values to these minimums (see the dynamic configuration validators in patroni/config.py).
 MINIMUM = {"ttl": 20, "loop_wait": 1, "retry_timeout": 3}
@@ -45,32 +45,17 @@ def find_patroni_timeout_errors(timing: Document) -> list[tuple[str, str, str]]:
     return errors
 
 
-@rule("timing_profile", "timing_range")
-def check_patroni_timeouts(cluster: Cluster) -> Iterator[Problem]:
+@host_rule("timing_profile", "timing_range", groups=["postgresql", "etcd", "balancer"])
+def check_patroni_timeouts(host: ClusterHost) -> Iterator[Problem]:
     """Reject unknown timing profiles and values that Patroni would silently override."""
-    profiles = role_specs.load_timing_profiles()
-    for host in cluster.list_hosts("postgresql", "etcd", "balancer"):
-        profile = host.settings.patroni_timing
-        if profile not in profiles:
-            yield Problem(
-                rule="timing_profile",
-                hosts=(host.name,),
-                subject="patroni_timing",
-                found=repr(profile),
-                allowed=", ".join(profiles),
-                remedy="Choose one of these profiles. Each profile sets the Patroni, etcd and HAProxy timeouts.",
-            )
-            continue
-        timing = get_declared_timeouts(host)
-        for name, found, allowed in find_patroni_timeout_errors(timing):
-            yield Problem(
-                rule="timing_range",
-                hosts=(host.name,),
-                subject=f"{name} of patroni_timing {profile}",
-                found=found,
-                allowed=allowed,
-                remedy="Correct the value or use the profile defaults. Patroni silently overrides invalid values.",
-            )
+    profiles, profile = role_specs.load_timing_profiles(), host.settings.patroni_timing
+    if profile not in profiles:
+        remedy = "Choose one of these profiles. Each profile sets the Patroni, etcd and HAProxy timeouts."
+        yield Problem("patroni_timing", repr(profile), ", ".join(profiles), remedy, rule="timing_profile")
+        return
+    for name, found, allowed in find_patroni_timeout_errors(get_declared_timeouts(host)):
+        remedy = "Correct the value or use the profile defaults. Patroni silently overrides invalid values."
+        yield Problem(f"{name} of patroni_timing {profile}", found, allowed, remedy, rule="timing_range")
 
 
 @rule("cluster_wide")

@@ -142,7 +142,7 @@ def validate_host_removal(
 ) -> PreflightResult:
     """Validate the inventory as it would be after removing a host from some groups.
 
-    leaving is the host name and left_groups lists the groups. See evaluate() for skip. Rules that the inventory already violates
+    leaving is the host name and left_groups lists the groups. See run_preflight() for skip. Rules that the inventory already violates
     do not block the removal.
     """
     before = {problem.rule for problem in _apply_rules(TOPOLOGY_RULES, cluster)[0] if not problem.warning}
@@ -183,7 +183,7 @@ def format_problems(problems: Iterable[Problem]) -> str:
     lines = []
     for number, problem in enumerate(problems, start=1):
         lines += [
-            f"{number:>3}. {_format_problem_heading(problem)}",
+            f"{number:>3}. " + f"{problem.location} [{problem.rule}]".lstrip(),
             f"     Found:    {problem.found}",
             f"     Expected: {problem.allowed}",
             f"     Remedy:   {problem.remedy}",
@@ -197,7 +197,3 @@ def format_warning(problem: Problem) -> str:
     names = f" on {format_hosts(problem.hosts)}" if problem.hosts else ""
     found = f"Preflight found a problem{subject}{names}: {problem.found}"
     return f"{found}. Expected {problem.allowed}. {problem.remedy} [{problem.rule}]"
-
-
-def _format_problem_heading(problem: Problem) -> str:
-    return f"{problem.location} [{problem.rule}]".lstrip()

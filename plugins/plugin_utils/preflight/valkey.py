@@ -14,8 +14,9 @@ from ...module_utils.valkey.primary_count import (
     choose_primary_count,
 )
 from ..model.cluster import Cluster, ClusterHost
-from .network import parse_address
-from .rule import Problem, rule
+from ..model.facts import HostFacts
+from ..urls import parse_ip_address
+from .rule import Problem, probed_host_rule, rule
 
 # Prefixes of the variables, and keys of valkey_instances, that only cluster mode uses.
 _CLUSTER_VARIABLES = (
@@ -134,7 +135,7 @@ def check_replication_mode(cluster: Cluster) -> Iterator[Problem]:
                 allowed="one instance, so that no replica runs on its primary's host",
                 remedy="List a single port, or remove the variable.",
             )
-        if str(parse_address(host.address)) != host.address:
+        if str(parse_ip_address(host.address)) != host.address:
             yield Problem(
                 rule="valkey_address",
                 hosts=(host.name,),
@@ -162,29 +163,26 @@ def _list_cluster_mode_settings(host: ClusterHost) -> Iterator[str]:
         yield from (name for name in settings if name.startswith("cluster-"))
 
 
-@rule("valkey_mode_changed", "valkey_port_changed")
-def check_mode_and_ports_unchanged(cluster: Cluster) -> Iterator[Problem]:
+@probed_host_rule("valkey_mode_changed", "valkey_port_changed", groups=["valkey"])
+def check_mode_and_ports_unchanged(host: ClusterHost, facts: HostFacts) -> Iterator[Problem]:
     """Reject changes to an existing installation's mode or to the ports registered with Sentinel."""
-    for host, facts in cluster.list_probed_hosts("valkey"):
-        modes = {item.owner for item in facts.valkey_dirs} & {"cluster", "replication"}
-        if modes and host.settings.valkey_mode not in modes:
+    modes = {item.owner for item in facts.valkey_dirs} & {"cluster", "replication"}
+    if modes and host.settings.valkey_mode not in modes:
+        yield Problem(
+            rule="valkey_mode_changed",
+            subject="valkey_mode",
+            found=f"{host.settings.valkey_mode}, but Valkey is installed in {min(modes)} mode",
+            allowed="the installed mode",
+            remedy=f"Set it to {min(modes)}, or {MODE_CHANGE_REMEDY}.",
+        )
+    elif "replication" in modes:
+        actual = {item.path.rpartition("/")[2] for item in facts.valkey_dirs if item.owner == "replication"}
+        actual |= {str(item.port) for item in facts.listeners if item.process == "valkey-sentinel"}
+        if moved := actual - set(map(str, [*host.valkey_ports, host.ports["valkey_sentinel"]])):
             yield Problem(
-                rule="valkey_mode_changed",
-                hosts=(host.name,),
-                subject="valkey_mode",
-                found=f"{host.settings.valkey_mode}, but Valkey is installed in {min(modes)} mode",
-                allowed="the installed mode",
-                remedy=f"Set it to {min(modes)}, or {MODE_CHANGE_REMEDY}.",
+                rule="valkey_port_changed",
+                subject="valkey_instances or cluster_port_valkey_sentinel",
+                found=f"port {', '.join(sorted(moved))} is in use but is no longer in the inventory",
+                allowed="the ports registered with Sentinel",
+                remedy=f"Restore the previous value, or {MODE_CHANGE_REMEDY}.",
             )
-        elif "replication" in modes:
-            actual = {item.path.rpartition("/")[2] for item in facts.valkey_dirs if item.owner == "replication"}
-            actual |= {str(item.port) for item in facts.listeners if item.process == "valkey-sentinel"}
-            if moved := actual - set(map(str, [*host.valkey_ports, host.ports["valkey_sentinel"]])):
-                yield Problem(
-                    rule="valkey_port_changed",
-                    hosts=(host.name,),
-                    subject="valkey_instances or cluster_port_valkey_sentinel",
-                    found=f"port {', '.join(sorted(moved))} is in use but is no longer in the inventory",
-                    allowed="the ports registered with Sentinel",
-                    remedy=f"Restore the previous value, or {MODE_CHANGE_REMEDY}.",
-                )

@@ -15,7 +15,7 @@ from ..model.cluster import Cluster, ClusterHost
 from ..model.role_specs import SECRET_NAME, OptionSpec, is_secret_variable
 from ..model.schema import Document, pick_keys
 from ..model.variables import VariableError
-from .rule import Problem, rule
+from .rule import Problem, host_rule, rule
 
 SHORTEST_SECRET = 12
 
@@ -159,15 +159,9 @@ def check_variable_values(cluster: Cluster) -> Iterator[Problem]:
             for place, found, allowed in wrong:
                 yield Problem(place, found, allowed, f"Correct {name}.", (host.name,))
             if not wrong:
-                yield from _check_type(host, name, option)
-
-
-def _check_type(host: ClusterHost, name: str, option: OptionSpec) -> Iterator[Problem]:
-    """Reject strings that pass validation as numbers or booleans, because the role would receive them unconverted."""
-    for mismatch in type_checks.find_mismatches(
-        name, host.settings.inventory_overrides[name], option, secret=is_secret_variable(option)
-    ):
-        yield Problem(*mismatch, hosts=(host.name,))
+                # Strings pass the validation as numbers or booleans, but the role would receive them unconverted.
+                for one in type_checks.find_mismatches(name, given, option, secret=is_secret_variable(option)):
+                    yield Problem(one.place, one.found, one.expected, one.remedy, (host.name,))
 
 
 def find_spec_violations(name: str, value: object, option: OptionSpec) -> list[tuple[str, str, str]]:
@@ -227,22 +221,20 @@ def _is_secret(name: str, option: OptionSpec) -> bool:
     return bool(option.get("no_log") or SECRET_NAME.search(name))
 
 
-@rule("weak_secret")
-def check_secret_strength(cluster: Cluster) -> Iterator[Problem]:
+@host_rule("weak_secret")
+def check_secret_strength(host: ClusterHost) -> Iterator[Problem]:
     """Reject empty, guessable or short secrets. Messages never include the value."""
-    for host in cluster.list_hosts():
-        for name, given in host.settings.inventory_overrides.items():
-            option = role_specs.index_options_by_name()[name]
-            for path, value, names, may_be_empty in _find_secrets(name, given, option, (name,)):
-                weakness = find_secret_weakness(value, [*names, host.settings.cluster_name], may_be_empty)
-                if weakness:
-                    yield Problem(
-                        hosts=(host.name,),
-                        subject=path,
-                        found=weakness,
-                        allowed=f"a strong secret of at least {SHORTEST_SECRET} characters",
-                        remedy="Omit the value if the role can generate one, or use a long random value encrypted with Ansible Vault.",
-                    )
+    for name, given in host.settings.inventory_overrides.items():
+        option = role_specs.index_options_by_name()[name]
+        for path, value, names, may_be_empty in _find_secrets(name, given, option, (name,)):
+            weakness = find_secret_weakness(value, [*names, host.settings.cluster_name], may_be_empty)
+            if weakness:
+                yield Problem(
+                    subject=path,
+                    found=weakness,
+                    allowed=f"a strong secret of at least {SHORTEST_SECRET} characters",
+                    remedy="Omit the value if the role can generate one, or use a long random value encrypted with Ansible Vault.",
+                )
 
 
 def _find_secrets(

@@ -164,7 +164,7 @@ def test_host_and_controller_read_a_bundle_alike(tmp_path):
     parameters = {name: str(tmp_path) for name in ("postgresql_root", "etcd_root", "valkey_root", "etc", "tls_dir")}
     parameters |= {"paths": [], "postgresql_data_dirs": [], "etcd_data_dirs": [], "initdb": [], "targets": []}
     parameters["watchdog_device"] = "/none"
-    assert frozenset(host_probe.gather_facts(parameters)["authorities"]) == here
+    assert host_probe.gather_facts(parameters)["authorities"] == here
     assert host_probe.gather_facts({**parameters, "tls_dir": "/none"})["authorities"] == []
     assert action.read_ca_digests(str(tmp_path / "none")) == frozenset()
 
