@@ -165,7 +165,7 @@ def collect_findings(status, answers, plan, options):
         if answer
     }
     return [
-        *cluster_checks.check_cluster(status, checks, days),
+        *cluster_checks.check_cluster({**status, "variables": plan["checks"].get("variables")}, checks, days),
         *check_pooled_sessions(sessions, pools),
         *check_member_requirements(members),
     ]

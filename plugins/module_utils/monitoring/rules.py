@@ -17,6 +17,7 @@ class Rule(NamedTuple):
         and the others on one host per engine. Empty if only check.yml can, because it needs the controller, all hosts or the journal.
     runbook: a page in docs/runbooks, without the extension. Required if the rule can be critical, unless `expected` links to a guide.
     expected: the healthy state, in Markdown. Links are relative to docs.
+    variables: the role variables that the check reads, such as a threshold. It receives their values under the key `variables`.
     """
 
     name: str
@@ -24,6 +25,7 @@ class Rule(NamedTuple):
     engine: str
     runbook: str
     expected: str
+    variables: tuple[str, ...] = ()
 
 
 # fmt: off

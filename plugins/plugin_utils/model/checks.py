@@ -71,6 +71,7 @@ def build_plan_section(cluster: Cluster, host: ClusterHost) -> Section:
         }
     return {
         "queries": queries,
+        **settings.check_rule_options,
         "timing": patroni.get_declared_timeouts(host),
         "zones": {name: cluster.hosts[name].settings.cluster_zone for name in cluster.list_host_names("all")},
         "engines": [

@@ -115,6 +115,7 @@ def _build_metrics_settings(cluster: Cluster, host: ClusterHost) -> Section:
         "vip": host.settings.cluster_vip if host.is_in_group("balancer") else "",
         "timing": host.settings.patroni_timing,
         "declared": patroni.get_declared_timeouts(host),
+        **host.settings.check_rule_options,
     }
     if host.is_in_group("postgresql", "balancer"):
         own_first = [

@@ -281,6 +281,7 @@ def build_member_status_query(host: ClusterHost) -> Section:
         "parameters": parameters,
         "users": users,
         "slots": _list_slot_names(host),
+        **host.settings.check_rule_options,
     }
 
 

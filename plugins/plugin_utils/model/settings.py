@@ -15,6 +15,7 @@ from functools import cached_property
 from typing import Generic, NamedTuple, TypeVar, cast
 
 from ...module_utils.errors import AggregateError
+from ...module_utils.monitoring.rules import RULES
 from ..applications.entries import LISTS, SOURCES, Conflict
 from ..applications.expansion import expand_applications
 from ..grammar import definitions as g
@@ -466,6 +467,13 @@ class Settings(CommonSettings, PostgresqlSettings, BalancerSettings, BackupSetti
             name.removeprefix(PORT_PREFIX): cast("int", convert_variable(name, self.evaluate_variable(name)))
             for name in names
         }
+
+    @cached_property
+    def check_rule_options(self) -> Document:
+        """The `variables` option of the health checks, with the variables that their rules list. It is omitted if there are none."""
+        names = (name for rule in RULES.values() for name in rule.variables)
+        values = {name: convert_variable(name, self.evaluate_variable(name)) for name in names}
+        return {"variables": values} if values else {}
 
     @cached_property
     def declared_objects(self) -> DeclaredObjects:

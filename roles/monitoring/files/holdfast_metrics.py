@@ -415,9 +415,8 @@ class MetricsCollector:
         if "units" not in answers:
             evaluated = [engine for engine in evaluated if engine != "host"]
         checks = {"postgresql": {"result": known("replication")}} if known("replication") else {}
-        found = cluster_checks.check_cluster(
-            self._build_cluster_status(answers), checks, tuple(self._settings["certificate_days"])
-        )
+        status = {**self._build_cluster_status(answers), "variables": self._settings.get("variables")}
+        found = cluster_checks.check_cluster(status, checks, tuple(self._settings["certificate_days"]))
         found += [Finding(**line) for part in ("member", "shards", "etcd", "backup") for line in known(part) or ()]
         return found, evaluated
 

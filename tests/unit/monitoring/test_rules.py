@@ -17,7 +17,8 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.monitoring.ru
     find_runbook,
 )
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.replication_rules import REMEDIES
-from support import ROOT, architecture
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.settings import DECLARED
+from support import ROOT, architecture, plans
 
 # Rules whose names the code puts together.
 COMPUTED_NAMES = {
@@ -60,6 +61,16 @@ def test_runbooks_exist_and_critical_rules_have_one() -> None:
     assert [name for name, rule in RULES.items() if rule.runbook and not (ROOT / find_runbook(name)).is_file()] == []
     critical = [rule for rule in RULES.values() if CRITICAL in rule.severity]
     assert [rule.name for rule in critical if not rule.runbook and ".md)" not in rule.expected] == []
+
+
+def test_checks_receive_the_variables_that_a_rule_lists(monkeypatch: pytest.MonkeyPatch) -> None:
+    name = "patroni_guard_failures"
+    monkeypatch.delitem(DECLARED, name)
+    monkeypatch.setitem(RULES, "slot_active", RULES["slot_active"]._replace(variables=(name,)))
+    plan = plans.plan(monitoring_enabled=True, patroni_guard_failures=7)
+    agent = plan["monitoring"]["programs"][0]["settings"]
+    for options in (plan["checks"], plan["checks"]["queries"]["member"], agent, agent["postgresql"]["audit"]):
+        assert options["variables"][name] == 7
 
 
 def test_passing_rule_has_a_zero_sample() -> None:

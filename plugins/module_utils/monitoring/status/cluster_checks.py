@@ -19,7 +19,8 @@ def check_cluster(
 ) -> list[Finding]:
     """Return all findings, most severe first.
 
-    `model` comes from build_cluster_status. `checks` maps each engine to its check result, or None if it is not in the inventory.
+    `model` comes from build_cluster_status, and also has the `variables` that the rules list.
+    `checks` maps each engine to its check result, or None if it is not in the inventory.
     `certificate_days` gives the warning and critical thresholds in days until expiration.
     """
     findings = [

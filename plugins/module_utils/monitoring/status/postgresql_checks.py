@@ -23,6 +23,8 @@ ARGUMENTS: dict[str, Any] = {
     "parameters": {"type": "dict", "default": {}},
     "users": {"type": "list", "elements": "str", "default": []},
     "slots": {"type": "list", "elements": "str", "default": []},
+    # The values of the variables that the rules list.
+    "variables": {"type": "dict", "default": {}},
     **LOGIN_OPTIONS,
 }
 # `setting` is not always the configured value: on a Unix socket, for example, the TCP settings read 0.
@@ -70,32 +72,18 @@ def check_local_server(options: Mapping[str, Any]) -> list[Finding]:
         databases = connection.fetch_column(DATABASES)
     if undeclared := sorted(logins - {*options["users"], *reserved_users.POSTGRESQL}):
         remedy = "Add the users to patroni_users, or declare them with `state: absent` to remove them."
-        findings.append(
-            Finding(
-                "undeclared_logins",
-                "info",
-                "PostgreSQL",
-                f"{_join_truncated(undeclared)} can log in",
-                "declared users",
-                remedy,
-            )
-        )
+        found = f"{_join_truncated(undeclared)} can log in"
+        findings.append(Finding("undeclared_logins", "info", "PostgreSQL", found, "declared users", remedy))
     # A connection to the template would delay CREATE DATABASE.
     for database in (name for name in databases if name != "template1"):
+        where = f"database {database}"
         try:
             with connect_local(options, database, statement_timeout="5s") as connection:
-                findings += _check_table_health(connection, f"database {database}")
+                findings += _check_table_health(connection, where)
         except SqlError as error:
             found = f"tables could not be inspected: {error.reason}"
             findings.append(
-                Finding(
-                    "unlogged_tables",
-                    "warning",
-                    f"database {database}",
-                    found,
-                    "a successful query",
-                    "Rerun check.yml.",
-                )
+                Finding("unlogged_tables", "warning", where, found, "a successful query", "Rerun check.yml.")
             )
     return findings
 
