@@ -19,7 +19,7 @@ from ..plugin_utils.arguments import parse_argument_spec
 from ..plugin_utils.builtin_types import to_builtin
 from ..plugin_utils.kubernetes import render
 from ..plugin_utils.kubernetes.deployment import KubernetesTarget, PostgresqlSpec, ValkeySpec
-from ..plugin_utils.model import balancer, patroni, secrets
+from ..plugin_utils.model import patroni, secrets
 from ..plugin_utils.model.cluster import ClusterHost
 from ..plugin_utils.model.facts import HostFacts
 from ..plugin_utils.model.inventory import load_cluster
@@ -77,7 +77,7 @@ class DeploymentBuilder:
 
     def __init__(self, loader, task_vars, release):
         # The OS release is the only host fact that affects the manifests.
-        self._cluster, self._release = load_cluster(loader, task_vars, HostFacts(release)), release
+        self._cluster = load_cluster(loader, task_vars, HostFacts(release))
         self._secrets = resolver.SecretResolver(loader, task_vars)
         self.first_host = self._cluster.hosts[self._cluster.list_host_names("all")[0]]
         self.secrets_dir = self.first_host.settings.cluster_secrets_dir
@@ -93,42 +93,15 @@ class DeploymentBuilder:
         )
 
     def _build_postgresql_spec(self, hosts: list[ClusterHost]):
-        host = hosts[0]
-        host.settings.declared_objects.reject_conflicts()
+        settings = hosts[0].settings
+        settings.declared_objects.reject_conflicts()
         return PostgresqlSpec(
-            instances=len(hosts),
-            major=int(host.platform.postgresql),
-            release=self._release,
-            parameters={**patroni.build_default_parameters(host), **host.settings.patroni_parameters},
-            users=self._add_passwords(host.settings.declared_objects.users, "postgresql_user_"),
-            databases=host.settings.declared_objects.databases,
+            settings=settings,
+            major=int(hosts[0].platform.postgresql),
+            parameters={**patroni.build_default_parameters(hosts[0]), **settings.patroni_parameters},
+            users=self._add_passwords(settings.declared_objects.users, "postgresql_user_"),
             hosts=[each.address for each in hosts],
-            port=host.ports["postgresql"],
-            repositories=host.settings.pgbackrest_repositories
-            if host.settings.variables.is_overridden("pgbackrest_repositories")
-            else [],
-            synchronous_mode=host.settings.patroni_synchronous_mode,
-            synchronous_strict=host.settings.patroni_synchronous_mode_strict,
-            synchronous_number=host.settings.patroni_synchronous_node_count,
-            replication_networks=host.settings.patroni_replication_networks,
-            application_networks=host.settings.patroni_application_networks,
             replication_password=self._secrets.resolve_refs(secrets.build_password_ref("postgresql_replication")),
-            pool_mode=host.settings.pgbouncer_pool_mode,
-            pools={
-                "max_client_conn": host.settings.pgbouncer_max_client_connections,
-                "default_pool_size": host.settings.pgbouncer_default_pool_size,
-                "min_pool_size": host.settings.pgbouncer_min_pool_size,
-                "reserve_pool_size": host.settings.pgbouncer_reserve_pool_size,
-                "max_db_connections": host.settings.pgbouncer_max_database_connections,
-                "max_user_connections": host.settings.pgbouncer_max_user_connections,
-                "max_prepared_statements": host.settings.pgbouncer_max_prepared_statements,
-                "query_wait_timeout": host.settings.pgbouncer_query_wait_timeout,
-                "server_lifetime": host.settings.pgbouncer_server_lifetime,
-                "server_idle_timeout": host.settings.pgbouncer_server_idle_timeout,
-                **balancer.build_session_reset_settings(
-                    host.settings.pgbouncer_pool_mode, host.settings.pgbouncer_isolation
-                ),
-            },
         )
 
     def _build_valkey_spec(self, hosts: list[ClusterHost]):
@@ -139,18 +112,10 @@ class DeploymentBuilder:
                 "valkey_mode is replication", "The Kubernetes manifests support Valkey only in cluster mode."
             )
         return ValkeySpec(
+            settings=host.settings,
             instances=sum(len(each.valkey_ports) for each in hosts),
-            replicas=host.settings.valkey_replicas,
             version=host.platform.versions["valkey"],
             users=self._add_passwords(host.settings.declared_objects.valkey_users, "valkey_user_"),
-            default_rules=host.settings.valkey_user_rules,
-            node_timeout=host.settings.valkey_node_timeout,
-            full_coverage=host.settings.valkey_require_full_coverage,
-            policy=host.settings.valkey_maxmemory_policy,
-            appendonly=host.settings.valkey_appendonly,
-            appendfsync=host.settings.valkey_appendfsync,
-            save=host.settings.valkey_save,
-            settings=host.settings.valkey_settings,
             admin_password=self._secrets.resolve_refs(secrets.build_password_ref("valkey_admin")),
             replication_password=self._secrets.resolve_refs(secrets.build_password_ref("valkey_replication")),
         )
@@ -184,11 +149,8 @@ def issue_certificates(builder: DeploymentBuilder, deployment, check_mode):
         datetime.datetime.now(datetime.UTC),
         *(settings.tls_days, settings.tls_renew_days, settings.tls_ca_days, settings.tls_client_days),
     )
-    leaves = (
-        {"valkey": DesiredCertificate(name, f"{name}-valkey", tuple(deployment.list_valkey_dns_names()))}
-        if deployment.valkey
-        else {}
-    )
+    server = DesiredCertificate(name, deployment.valkey_service, tuple(deployment.list_valkey_dns_names()))
+    leaves = {"valkey": server} if deployment.valkey else {}
     is_migration = deployment.postgresql is not None and deployment.options["kubernetes_bootstrap"] != "new"
     clients = {CLIENT: DesiredCertificate(name, CLIENT, (), ("client",))} if is_migration else {}
     if not leaves and not clients:
@@ -213,16 +175,7 @@ def list_desired_files(directory, files):
     owner = pwd.getpwuid(os.getuid()).pw_name
     found = [{"path": directory, "owner": owner, "mode": "0700"}]
     for name, manifests in files.items():
-        secret = name == render.SECRETS
         content = yaml.safe_dump_all(to_builtin(manifests), sort_keys=False, width=140, explicit_start=True)
-        mode = "0600" if secret else "0644"
-        found.append(
-            {
-                "path": os.path.join(directory, name),
-                "content": content,
-                "owner": owner,
-                "mode": mode,
-                "sensitive": secret,
-            }
-        )
+        access = {"mode": "0600", "sensitive": True} if name == render.SECRETS else {"mode": "0644"}
+        found.append({"path": os.path.join(directory, name), "content": content, "owner": owner, **access})
     return found

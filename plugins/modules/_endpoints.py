@@ -44,23 +44,3 @@ options:
 EXAMPLES = r"""
 # Private module.
 """
-
-from ansible.module_utils.basic import AnsibleModule
-
-ARGUMENTS = {
-    "names": {"type": "list", "elements": "str", "default": []},
-    "dest": {"type": "str", "default": ""},
-    "path": {"type": "str", "default": ""},
-    "ca_cert": {"type": "path", "required": True},
-    "client_cert": {"type": "path", "required": True},
-}
-
-
-def main() -> None:
-    """Fail if invoked without the corresponding action plugin."""
-    module = AnsibleModule(argument_spec=ARGUMENTS, supports_check_mode=True)
-    module.fail_json(msg="_endpoints must run on the controller through its action plugin.")
-
-
-if __name__ == "__main__":
-    main()

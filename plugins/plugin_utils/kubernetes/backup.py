@@ -19,7 +19,7 @@ def select_repository(deployment: KubernetesTarget, postgresql: PostgresqlSpec) 
     name = deployment.options["kubernetes_backup_repository"]
     if name == NONE:
         return None
-    fitting = {r["name"]: r for r in postgresql.repositories if r["type"] in OBJECT_STORES}
+    fitting = {one["name"]: one for one in postgresql.settings.pgbackrest_repositories if one["type"] in OBJECT_STORES}
     if name and name not in fitting:
         raise OperationError(
             f"kubernetes_backup_repository is {name}. Choose from {', '.join([*fitting, NONE])}",
@@ -38,15 +38,11 @@ def build_manifests(deployment: KubernetesTarget, postgresql: PostgresqlSpec) ->
     repository = select_repository(deployment, postgresql)
     if repository is None:
         return []
-    name, key_type = f"{deployment.name}-backup", repository.get("key_type") or "shared"
+    name = f"{deployment.name}-backup"
+    build_config = _build_s3_config if repository["type"] == "s3" else _build_azure_config
     # Use a separate directory, because the Barman and pgBackRest formats are incompatible.
-    directory = f"kubernetes/{deployment.name}"
-    content: dict[str, str] = {}
-    if repository["type"] == "s3":
-        where, access = _build_s3_config(repository, key_type, name, directory, content)
-    else:
-        where, access = _build_azure_config(repository, key_type, name, directory, content)
-    configuration = {**where, **access, "wal": {"compression": "gzip"}, "data": {"compression": "gzip"}}
+    destination, content = build_config(repository, name, f"kubernetes/{deployment.name}")
+    configuration = {**destination, "wal": {"compression": "gzip"}, "data": {"compression": "gzip"}}
     days = repository.get("retention_full") if repository.get("retention_full_type") == "time" else None
     retention = f"{days}d" if days else deployment.options["kubernetes_backup_retention"]
     scheduled = {
@@ -66,39 +62,27 @@ def build_manifests(deployment: KubernetesTarget, postgresql: PostgresqlSpec) ->
     ]
 
 
-Part = dict[str, Any]
-
-
-def _build_s3_config(
-    repository: Mapping[str, Any], key_type: str, name: str, directory: str, content: dict[str, str]
-) -> tuple[Part, Part]:
+def _build_s3_config(repository: Mapping[str, Any], secret: str, directory: str) -> tuple[Manifest, dict[str, str]]:
+    """Return the destination, and the content of the Secret that it refers to."""
     where = {
         "destinationPath": f"s3://{repository['bucket']}/{directory}",
         "endpointURL": f"https://{repository['endpoint']}:{repository.get('port') or 443}",
     }
-    if key_type != "shared":
-        return where, {"s3Credentials": {"inheritFromIAMRole": True}}
-    content.update(ACCESS_KEY_ID=repository["key"], ACCESS_SECRET_KEY=repository["key_secret"])
-    credentials = {
-        "accessKeyId": {"name": name, "key": "ACCESS_KEY_ID"},
-        "secretAccessKey": {"name": name, "key": "ACCESS_SECRET_KEY"},
-    }
+    if (repository.get("key_type") or "shared") != "shared":
+        return {**where, "s3Credentials": {"inheritFromIAMRole": True}}, {}
+    content = {"ACCESS_KEY_ID": repository["key"], "ACCESS_SECRET_KEY": repository["key_secret"]}
     if repository.get("region"):
         content["REGION"] = repository["region"]
-        credentials["region"] = {"name": name, "key": "REGION"}
-    return where, {"s3Credentials": credentials}
+    fields = {"ACCESS_KEY_ID": "accessKeyId", "ACCESS_SECRET_KEY": "secretAccessKey", "REGION": "region"}
+    return {**where, "s3Credentials": {fields[key]: {"name": secret, "key": key} for key in content}}, content
 
 
-def _build_azure_config(
-    repository: Mapping[str, Any], key_type: str, name: str, directory: str, content: dict[str, str]
-) -> tuple[Part, Part]:
+def _build_azure_config(repository: Mapping[str, Any], secret: str, directory: str) -> tuple[Manifest, dict[str, str]]:
     account = repository["account"]
     host = repository.get("endpoint") or "blob.core.windows.net"
     where = {"destinationPath": f"https://{account}.{host}/{repository['container']}/{directory}"}
-    if key_type == "auto":
-        return where, {"azureCredentials": {"inheritFromAzureAD": True}}
-    key = "storageSasToken" if key_type == "sas" else "storageKey"
-    content.update(ACCOUNT=account, KEY=repository["key"])
-    return where, {
-        "azureCredentials": {"storageAccount": {"name": name, "key": "ACCOUNT"}, key: {"name": name, "key": "KEY"}}
-    }
+    if repository.get("key_type") == "auto":
+        return {**where, "azureCredentials": {"inheritFromAzureAD": True}}, {}
+    key = "storageSasToken" if repository.get("key_type") == "sas" else "storageKey"
+    credentials = {"storageAccount": {"name": secret, "key": "ACCOUNT"}, key: {"name": secret, "key": "KEY"}}
+    return {**where, "azureCredentials": credentials}, {"ACCOUNT": account, "KEY": repository["key"]}

@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from ...module_utils.errors import OperationError
+from ..model.settings import Settings
 
 Manifest = dict[str, Any]
 
@@ -20,49 +21,35 @@ MEBIBYTES = {"Mi": 1, "Gi": 1024, "Ti": 1024 * 1024}
 
 @dataclass(frozen=True)
 class PostgresqlSpec:
-    """The inventory's PostgreSQL configuration.
+    """The inventory's PostgreSQL cluster.
 
-    `instances` is the member count, and `parameters` are cluster-wide. `users` (each with a password), `databases` and `repositories`
-    use the patroni and pgbackrest role formats. `hosts` and `port` identify the migration source. `pools` contains PgBouncer settings.
+    `settings` are those of the first member, and `parameters` are cluster-wide. `users` are the entries of patroni_users, each with a
+    password. `hosts` are the addresses of the members, which are also the migration source.
     """
 
-    instances: int
+    settings: Settings = field(repr=False)
     major: int
-    release: str
     parameters: Mapping[str, Any]
     users: Sequence[Mapping[str, Any]]
-    databases: Sequence[Mapping[str, Any]]
     hosts: Sequence[str]
-    port: int = 5432
-    repositories: Sequence[Mapping[str, Any]] = ()
-    synchronous_mode: str = "quorum"
-    synchronous_strict: bool = False
-    synchronous_number: int = 1
-    replication_networks: Sequence[str] = ()
-    application_networks: Sequence[str] = ()
-    replication_password: str = field(default="", repr=False)
-    pool_mode: str = "transaction"
-    pools: Mapping[str, Any] = field(default_factory=dict)
+    replication_password: str = field(repr=False)
+
+    @property
+    def databases(self) -> Sequence[Mapping[str, Any]]:
+        """The entries of patroni_databases, including those for applications."""
+        return self.settings.declared_objects.databases
 
 
 @dataclass(frozen=True)
 class ValkeySpec:
-    """The inventory's Valkey configuration. `instances` is the total count; `users` use the valkey role format, with passwords."""
+    """The inventory's Valkey cluster. `instances` is the total count; `users` use the valkey role format, with passwords."""
 
+    settings: Settings = field(repr=False)
     instances: int
-    replicas: int
     version: str
     users: Sequence[Mapping[str, Any]]
-    default_rules: str
-    node_timeout: int
-    full_coverage: bool
-    policy: str
-    appendonly: bool
-    appendfsync: str
-    save: Sequence[str]
-    settings: Mapping[str, Any] = field(default_factory=dict)
-    admin_password: str = field(default="", repr=False)
-    replication_password: str = field(default="", repr=False)
+    admin_password: str = field(repr=False)
+    replication_password: str = field(repr=False)
 
 
 @dataclass(frozen=True)
@@ -79,10 +66,19 @@ class KubernetesTarget:
         """The namespace for all resources."""
         return self.options["kubernetes_namespace"] or self.name
 
+    @property
+    def valkey_service(self) -> str:
+        """The name of Valkey's headless Service, from which the names of its other resources are derived."""
+        return f"{self.name}-valkey"
+
+    @property
+    def service_domain(self) -> str:
+        """The DNS domain of the Services in the namespace."""
+        return f"{self.namespace}.svc.{self.options['kubernetes_domain']}"
+
     def list_valkey_dns_names(self) -> list[str]:
         """Return the DNS names for the Valkey certificate: the service names and a wildcard for the pods."""
-        service = f"{self.name}-valkey"
-        inside = f"{self.namespace}.svc.{self.options['kubernetes_domain']}"
+        service, inside = self.valkey_service, self.service_domain
         names = [service, f"{service}.{self.namespace}", f"{service}.{self.namespace}.svc", f"{service}.{inside}"]
         return [*names, f"*.{service}.{inside}", f"{service}-clients.{inside}", "localhost"]
 

@@ -9,6 +9,8 @@ from collections.abc import Mapping
 from typing import Any
 
 from ...module_utils.errors import OperationError
+from ..model.balancer import build_session_reset_settings
+from ..model.cluster import include_if
 from . import backup, parameters
 from .deployment import (
     KubernetesTarget,
@@ -36,9 +38,10 @@ def build_manifests(deployment: KubernetesTarget) -> list[Manifest]:
         return []
     _validate_for_cnpg(deployment, postgresql)
     users = [user for user in postgresql.users if not RESERVED.match(user["name"])]
+    replication = build_secret(deployment, f"{deployment.name}-machines", {"password": postgresql.replication_password})
     return [
         *(_build_password_secret(deployment, user["name"], user["password"]) for user in users),
-        *_build_migration_secrets(deployment, postgresql),
+        *include_if(deployment.options["kubernetes_bootstrap"] == "replica", replication),
         *backup.build_manifests(deployment, postgresql),
         build_manifest(
             API, "Cluster", deployment, deployment.name, spec=_build_cluster_spec(deployment, postgresql, users)
@@ -46,11 +49,6 @@ def build_manifests(deployment: KubernetesTarget) -> list[Manifest]:
         *(_build_database_manifest(deployment, database) for database in postgresql.databases),
         *(_build_pooler(deployment, postgresql, kind) for kind in ("rw", "ro")),
     ]
-
-
-def is_cluster_promoted(deployment: KubernetesTarget) -> bool:
-    """Return whether the cluster accepts writes instead of replicating from the source cluster."""
-    return deployment.options["kubernetes_bootstrap"] != "replica" or deployment.options["kubernetes_promoted"]
 
 
 def build_user_secret_name(deployment: KubernetesTarget, user: str) -> str:
@@ -79,26 +77,21 @@ def _validate_for_cnpg(deployment: KubernetesTarget, postgresql: PostgresqlSpec)
         raise OperationError(
             f"Database owners are missing from patroni_users: {', '.join(undeclared_owners)}", "Declare these users."
         )
-    if postgresql.pool_mode not in ("session", "transaction"):
-        raise OperationError(
-            f"pgbouncer_pool_mode is {postgresql.pool_mode}. On Kubernetes, use session or transaction."
-        )
-    {"new": _accept_initdb_bootstrap, "import": _validate_import_bootstrap, "replica": _validate_replica_bootstrap}[
-        deployment.options["kubernetes_bootstrap"]
-    ](postgresql, users)
+    if (mode := postgresql.settings.pgbouncer_pool_mode) not in ("session", "transaction"):
+        raise OperationError(f"pgbouncer_pool_mode is {mode}. On Kubernetes, use session or transaction.")
+    if deployment.options["kubernetes_bootstrap"] == "import":
+        _validate_import_bootstrap(postgresql)
+    elif deployment.options["kubernetes_bootstrap"] == "replica":
+        _validate_replica_bootstrap(postgresql, users)
 
 
-def _accept_initdb_bootstrap(_postgresql: PostgresqlSpec, _users: Mapping[str, Any]) -> None:
-    """Skip validation, since a new cluster does not connect to the existing hosts."""
-
-
-def _validate_import_bootstrap(postgresql: PostgresqlSpec, _users: Mapping[str, Any]) -> None:
+def _validate_import_bootstrap(postgresql: PostgresqlSpec) -> None:
     if len(postgresql.databases) != 1:
         raise OperationError(
             f"kubernetes_bootstrap=import requires exactly one database, but patroni_databases lists {len(postgresql.databases)}",
             "Use kubernetes_bootstrap=replica to migrate all databases.",
         )
-    if not postgresql.application_networks:
+    if not postgresql.settings.patroni_application_networks:
         raise OperationError(
             "kubernetes_bootstrap is import, but patroni_application_networks is empty, so connections from Kubernetes would be refused",
             "Add the Kubernetes node networks to that variable and run site.yml.",
@@ -106,7 +99,7 @@ def _validate_import_bootstrap(postgresql: PostgresqlSpec, _users: Mapping[str, 
 
 
 def _validate_replica_bootstrap(postgresql: PostgresqlSpec, users: Mapping[str, Any]) -> None:
-    if not postgresql.replication_networks:
+    if not postgresql.settings.patroni_replication_networks:
         raise OperationError(
             "kubernetes_bootstrap is replica, but patroni_replication_networks is empty, so connections from Kubernetes would be refused",
             "Add the Kubernetes node networks to that variable and run site.yml.",
@@ -133,7 +126,7 @@ def _build_cluster_spec(
     if options["kubernetes_storage_class"]:
         storage["storageClass"] = options["kubernetes_storage_class"]
     spec: dict[str, Any] = {
-        "instances": postgresql.instances,
+        "instances": len(postgresql.hosts),
         **_select_image(deployment, postgresql),
         "storage": storage,
         "resources": {
@@ -161,7 +154,7 @@ def _build_cluster_spec(
     if options["kubernetes_bootstrap"] != "new":
         spec["externalClusters"] = [_build_external_cluster(deployment, postgresql)]
     if options["kubernetes_bootstrap"] == "replica":
-        spec["replica"] = {"enabled": not is_cluster_promoted(deployment), "source": MACHINES}
+        spec["replica"] = {"enabled": not options["kubernetes_promoted"], "source": MACHINES}
     if backup.select_repository(deployment, postgresql) is not None:
         store = {"barmanObjectName": f"{deployment.name}-backup"}
         spec["plugins"] = [{"name": backup.PLUGIN, "isWALArchiver": True, "parameters": store}]
@@ -172,7 +165,7 @@ def _select_image(deployment: KubernetesTarget, postgresql: PostgresqlSpec) -> d
     """Select an image with the source hosts' Debian release, so that glibc collations match and indexes remain valid."""
     if deployment.options["kubernetes_postgresql_image"]:
         return {"imageName": deployment.options["kubernetes_postgresql_image"]}
-    catalog = f"postgresql-standard-{postgresql.release}"
+    catalog = f"postgresql-standard-{deployment.options['kubernetes_release']}"
     reference = {
         "apiGroup": "postgresql.cnpg.io",
         "kind": "ClusterImageCatalog",
@@ -183,14 +176,14 @@ def _select_image(deployment: KubernetesTarget, postgresql: PostgresqlSpec) -> d
 
 
 def _build_synchronous_settings(postgresql: PostgresqlSpec) -> dict[str, Any]:
-    standbys = postgresql.instances - 1
-    if postgresql.synchronous_mode == "asynchronous" or standbys < 1:
+    standbys = len(postgresql.hosts) - 1
+    if postgresql.settings.patroni_synchronous_mode == "asynchronous" or standbys < 1:
         return {}
-    quorum = postgresql.synchronous_mode == "quorum"
+    quorum = postgresql.settings.patroni_synchronous_mode == "quorum"
     desired: dict[str, Any] = {
         "method": "any" if quorum else "first",
-        "number": min(postgresql.synchronous_number, standbys),
-        "dataDurability": "required" if postgresql.synchronous_strict else "preferred",
+        "number": min(postgresql.settings.patroni_synchronous_node_count, standbys),
+        "dataDurability": "required" if postgresql.settings.patroni_synchronous_mode_strict else "preferred",
     }
     if quorum and standbys > 1:
         # Otherwise the operator promotes from its last observed state, and may choose a standby that is missing commits.
@@ -256,7 +249,7 @@ def _build_external_cluster(deployment: KubernetesTarget, postgresql: Postgresql
         "name": MACHINES,
         "connectionParameters": {
             "host": ",".join(postgresql.hosts),
-            "port": ",".join([str(postgresql.port)] * len(postgresql.hosts)),
+            "port": ",".join([str(postgresql.settings.ports["postgresql"])] * len(postgresql.hosts)),
             "target_session_attrs": "read-write",
             "sslmode": "verify-full",
             **login,
@@ -269,18 +262,8 @@ def _build_external_cluster(deployment: KubernetesTarget, postgresql: Postgresql
 
 
 def _build_password_secret(deployment: KubernetesTarget, user: str, password: str) -> Manifest:
-    return build_secret(
-        deployment,
-        build_user_secret_name(deployment, user),
-        {"username": user, "password": password},
-        "kubernetes.io/basic-auth",
-    )
-
-
-def _build_migration_secrets(deployment: KubernetesTarget, postgresql: PostgresqlSpec) -> list[Manifest]:
-    if deployment.options["kubernetes_bootstrap"] != "replica":
-        return []
-    return [build_secret(deployment, f"{deployment.name}-machines", {"password": postgresql.replication_password})]
+    login = {"username": user, "password": password}
+    return build_secret(deployment, build_user_secret_name(deployment, user), login, "kubernetes.io/basic-auth")
 
 
 def _build_database_manifest(deployment: KubernetesTarget, database: Mapping[str, Any]) -> Manifest:
@@ -301,11 +284,25 @@ def _build_database_manifest(deployment: KubernetesTarget, database: Mapping[str
 
 
 def _build_pooler(deployment: KubernetesTarget, postgresql: PostgresqlSpec, kind: str) -> Manifest:
-    pools = {name: parameters.format_value(value) for name, value in postgresql.pools.items()}
+    settings = postgresql.settings
+    limits = {
+        "max_client_conn": settings.pgbouncer_max_client_connections,
+        "default_pool_size": settings.pgbouncer_default_pool_size,
+        "min_pool_size": settings.pgbouncer_min_pool_size,
+        "reserve_pool_size": settings.pgbouncer_reserve_pool_size,
+        "max_db_connections": settings.pgbouncer_max_database_connections,
+        "max_user_connections": settings.pgbouncer_max_user_connections,
+        "max_prepared_statements": settings.pgbouncer_max_prepared_statements,
+        "query_wait_timeout": settings.pgbouncer_query_wait_timeout,
+        "server_lifetime": settings.pgbouncer_server_lifetime,
+        "server_idle_timeout": settings.pgbouncer_server_idle_timeout,
+    }
+    pools = {name: str(value) for name, value in limits.items()}
+    pools |= build_session_reset_settings(settings.pgbouncer_pool_mode, settings.pgbouncer_isolation)
     spec = {
         "cluster": {"name": deployment.name},
         "type": kind,
         "instances": 2,
-        "pgbouncer": {"poolMode": postgresql.pool_mode, "parameters": pools},
+        "pgbouncer": {"poolMode": settings.pgbouncer_pool_mode, "parameters": pools},
     }
     return build_manifest(API, "Pooler", deployment, f"{deployment.name}-pool-{kind}", spec=spec)

@@ -26,56 +26,54 @@ def build_manifests(deployment: KubernetesTarget) -> list[Manifest]:
     if valkey is None:
         return []
     _validate_valkey_spec(deployment, valkey)
-    name = f"{deployment.name}-valkey"
+    name = deployment.valkey_service
     labels = {"app.kubernetes.io/name": "valkey", "app.kubernetes.io/instance": name}
-    ports = [_build_service_port("valkey", PORT), _build_service_port("bus", BUS)]
+    ports = [{"name": label, "port": port, "targetPort": port} for label, port in (("valkey", PORT), ("bus", BUS))]
     headless = {"clusterIP": "None", "publishNotReadyAddresses": True, "selector": labels, "ports": ports}
     files = {
         "valkey.conf": render_config(deployment, valkey),
         "users.acl": render_acl(valkey),
         "admin-password": valkey.admin_password,
     }
+    budget = {"maxUnavailable": 1, "selector": {"matchLabels": labels}}
     digest = hashlib.sha256(json.dumps(files, sort_keys=True).encode()).hexdigest()
     return [
         build_secret(deployment, name, files),
         build_manifest("v1", "Service", deployment, name, spec=headless),
         build_manifest("v1", "Service", deployment, f"{name}-clients", spec={"selector": labels, "ports": ports[:1]}),
-        build_manifest(
-            "policy/v1",
-            "PodDisruptionBudget",
-            deployment,
-            name,
-            spec={"maxUnavailable": 1, "selector": {"matchLabels": labels}},
-        ),
+        build_manifest("policy/v1", "PodDisruptionBudget", deployment, name, spec=budget),
         build_manifest(
             "apps/v1", "StatefulSet", deployment, name, spec=_build_stateful_set(deployment, valkey, labels, digest)
         ),
-        build_manifest(
-            "v1",
-            "ConfigMap",
-            deployment,
-            f"{name}-jobs",
-            data={
-                "form.yml": render_formation_playbook(deployment, valkey),
-                "meet.yml": render_reconnect_playbook(deployment, valkey),
-            },
-        ),
+        build_manifest("v1", "ConfigMap", deployment, f"{name}-jobs", data=render_job_playbooks(deployment, valkey)),
         build_manifest("batch/v1", "Job", deployment, f"{name}-form", spec=_build_job_spec(deployment, "form.yml")),
         build_manifest("batch/v1", "CronJob", deployment, f"{name}-meet", spec=_build_cron_job(deployment)),
     ]
 
 
-def list_pod_endpoints(deployment: KubernetesTarget, valkey: ValkeySpec) -> list[dict[str, Any]]:
-    """Return the `nodes` module argument, using stable pod DNS names."""
-    service = f"{deployment.name}-valkey"
-    return [
-        {
-            "address": f"{service}-{number}.{service}.{deployment.namespace}.svc.{deployment.options['kubernetes_domain']}",
-            "port": PORT,
-            "host": f"{service}-{number}",
-        }
-        for number in range(valkey.instances)
-    ]
+def render_job_playbooks(deployment: KubernetesTarget, valkey: ValkeySpec) -> dict[str, str]:
+    """Return the idempotent playbooks that create the cluster and add pods to it, and that reconnect pods with new addresses."""
+    service = deployment.valkey_service
+    pods = [f"{service}-{number}" for number in range(valkey.instances)]
+    arguments = {
+        "username": "admin",
+        "password": "{{ lookup('ansible.builtin.file', '" + CONFIG + "/admin-password') }}",
+        "tls": True,
+        "ca_cert": f"{TLS}/ca.crt",
+        "client_cert": f"{TLS}/tls.crt",
+        "client_key": f"{TLS}/tls.key",
+        "server_name": service,
+        # Unlike their addresses, the DNS names of the pods are stable.
+        "nodes": [
+            {"address": f"{pod}.{service}.{deployment.service_domain}", "port": PORT, "host": pod} for pod in pods
+        ],
+    }
+    meet = ("Reconnect the nodes", "valkey_meet", arguments)
+    form = ("Form the cluster", "valkey_cluster", {**arguments, "replicas": valkey.settings.valkey_replicas})
+    return {
+        "form.yml": _render_playbook("Form the cluster", [meet, form]),
+        "meet.yml": _render_playbook("Reconnect pods after an IP change", [meet]),
+    }
 
 
 def render_config(deployment: KubernetesTarget, valkey: ValkeySpec) -> str:
@@ -98,20 +96,20 @@ def render_config(deployment: KubernetesTarget, valkey: ValkeySpec) -> str:
         "primaryuser": "replication",
         "dir": DATA,
         "maxmemory": f"{memory}mb",
-        "maxmemory-policy": valkey.policy,
-        "save": " ".join(valkey.save) or '""',
-        "appendonly": "yes" if valkey.appendonly else "no",
-        "appendfsync": valkey.appendfsync,
+        "maxmemory-policy": valkey.settings.valkey_maxmemory_policy,
+        "save": " ".join(valkey.settings.valkey_save) or '""',
+        "appendonly": "yes" if valkey.settings.valkey_appendonly else "no",
+        "appendfsync": valkey.settings.valkey_appendfsync,
         "cluster-enabled": "yes",
         "cluster-config-file": "nodes.conf",
-        "cluster-node-timeout": str(valkey.node_timeout),
+        "cluster-node-timeout": str(valkey.settings.valkey_node_timeout),
         # Certificates contain DNS names, so verification would fail after a redirect to an IP address.
         "cluster-preferred-endpoint-type": "hostname",
-        "cluster-require-full-coverage": "yes" if valkey.full_coverage else "no",
+        "cluster-require-full-coverage": "yes" if valkey.settings.valkey_require_full_coverage else "no",
         "cluster-allow-replica-migration": "no",
         **({"shutdown-on-sigterm": "failover"} if newer else {}),
     }
-    given = {"primaryauth": valkey.replication_password, **valkey.settings}
+    given = {"primaryauth": valkey.replication_password, **valkey.settings.valkey_settings}
     fixed = [f"{name} {value}" for name, value in lines.items() if name not in given]
     return "\n".join([*fixed, *(render_setting(*pair) for pair in given.items()), ""])
 
@@ -126,53 +124,10 @@ def render_acl(valkey: ValkeySpec) -> str:
         # A dedicated user keeps passwords out of the probe definitions.
         "user probe on nopass resetchannels -@all +ping",
     ]
-    rules = ((user, " ".join((user.get("rules") or valkey.default_rules).split())) for user in valkey.users)
-    return (
-        "\n".join(
-            [*lines, *(f"user {user['name']} on {_hash_password(user['password'])} {rule}" for user, rule in rules)]
-        )
-        + "\n"
-    )
-
-
-def render_formation_playbook(deployment: KubernetesTarget, valkey: ValkeySpec) -> str:
-    """Return the idempotent playbook that creates the cluster and adds pods to it."""
-    arguments = {
-        **_build_login_arguments(deployment),
-        "nodes": list_pod_endpoints(deployment, valkey),
-        "replicas": valkey.replicas,
-    }
-    return _render_playbook(
-        "Form the cluster",
-        [
-            ("Reconnect the nodes", "valkey_meet", _build_meet_arguments(deployment, valkey)),
-            ("Form the cluster", "valkey_cluster", arguments),
-        ],
-    )
-
-
-def render_reconnect_playbook(deployment: KubernetesTarget, valkey: ValkeySpec) -> str:
-    """Return the playbook that reconnects the pods after they all restart with new addresses."""
-    return _render_playbook(
-        "Reconnect pods after an IP change",
-        [("Reconnect the nodes", "valkey_meet", _build_meet_arguments(deployment, valkey))],
-    )
-
-
-def _build_meet_arguments(deployment: KubernetesTarget, valkey: ValkeySpec) -> dict[str, Any]:
-    return {**_build_login_arguments(deployment), "nodes": list_pod_endpoints(deployment, valkey)}
-
-
-def _build_login_arguments(deployment: KubernetesTarget) -> dict[str, Any]:
-    return {
-        "username": "admin",
-        "password": "{{ lookup('ansible.builtin.file', '" + CONFIG + "/admin-password') }}",
-        "tls": True,
-        "ca_cert": f"{TLS}/ca.crt",
-        "client_cert": f"{TLS}/tls.crt",
-        "client_key": f"{TLS}/tls.key",
-        "server_name": f"{deployment.name}-valkey",
-    }
+    for user in valkey.users:
+        rules = " ".join((user.get("rules") or valkey.settings.valkey_user_rules).split())
+        lines.append(f"user {user['name']} on {_hash_password(user['password'])} {rules}")
+    return "\n".join([*lines, ""])
 
 
 def _render_playbook(name: str, tasks: list[tuple[str, str, dict[str, Any]]]) -> str:
@@ -203,20 +158,17 @@ def _hash_password(password: str) -> str:
     return "#" + hashlib.sha256(password.encode()).hexdigest()
 
 
-def _build_service_port(name: str, number: int) -> dict[str, Any]:
-    return {"name": name, "port": number, "targetPort": number}
-
-
 def _validate_valkey_spec(deployment: KubernetesTarget, valkey: ValkeySpec) -> None:
     if not deployment.options["kubernetes_image"]:
         raise OperationError(
             "kubernetes_image is empty, but the Valkey cluster jobs need an image that contains this collection",
             "Build one with ansible-builder (see docs/kubernetes.md) and set kubernetes_image.",
         )
-    primaries = valkey.instances // (valkey.replicas + 1)
+    replicas = valkey.settings.valkey_replicas
+    primaries = valkey.instances // (replicas + 1)
     if primaries < 3:
         raise OperationError(
-            f"valkey_instances defines {valkey.instances} pods, resulting in {primaries} primaries with valkey_replicas={valkey.replicas}."
+            f"valkey_instances defines {valkey.instances} pods, resulting in {primaries} primaries with valkey_replicas={replicas}."
             " Failover requires at least three primaries",
             "Declare more instances.",
         )
@@ -241,8 +193,7 @@ def _build_probe(seconds: int, failures: int) -> dict[str, Any]:
 
 def build_server_arguments(deployment: KubernetesTarget) -> list[str]:
     """Return the valkey-server arguments, which announce the pod's current IP and stable name at each start."""
-    service = f"{deployment.name}-valkey"
-    name = f"$(POD_NAME).{service}.{deployment.namespace}.svc.{deployment.options['kubernetes_domain']}"
+    name = f"$(POD_NAME).{deployment.valkey_service}.{deployment.service_domain}"
     words = [f"{CONFIG}/valkey.conf", "--cluster-announce-ip", "$(POD_IP)", "--cluster-announce-hostname", name]
     return [*words, "--cluster-announce-human-nodename", "$(POD_NAME)"]
 
@@ -259,7 +210,7 @@ def _list_volume_mounts() -> list[dict[str, Any]]:
 
 
 def _list_volumes(deployment: KubernetesTarget) -> list[dict[str, Any]]:
-    name = f"{deployment.name}-valkey"
+    name = deployment.valkey_service
     pairs = (("config", name), ("tls", f"{name}-tls"))
     return [{"name": volume, "secret": {"secretName": source, "defaultMode": 0o440}} for volume, source in pairs]
 
@@ -334,7 +285,7 @@ def _build_stateful_set(
         },
     }
     return {
-        "serviceName": f"{deployment.name}-valkey",
+        "serviceName": deployment.valkey_service,
         "replicas": valkey.instances,
         "podManagementPolicy": "Parallel",
         "minReadySeconds": 30,
@@ -346,18 +297,12 @@ def _build_stateful_set(
 
 
 def _build_job_spec(deployment: KubernetesTarget, playbook: str) -> dict[str, Any]:
+    environment = {"HOME": "/tmp", "ANSIBLE_HOME": "/tmp/.ansible", "ANSIBLE_LOCALHOST_WARNING": "false"}
     container = {
         "name": "ansible",
         "image": deployment.options["kubernetes_image"],
         "command": ["ansible-playbook", f"{JOBS}/{playbook}"],
-        "env": [
-            {"name": name, "value": value}
-            for name, value in (
-                ("HOME", "/tmp"),
-                ("ANSIBLE_HOME", "/tmp/.ansible"),
-                ("ANSIBLE_LOCALHOST_WARNING", "false"),
-            )
-        ],
+        "env": [{"name": name, "value": value} for name, value in environment.items()],
         "securityContext": CONTAINER_SECURITY,
         "volumeMounts": [
             {"name": "jobs", "mountPath": JOBS, "readOnly": True},
@@ -371,7 +316,7 @@ def _build_job_spec(deployment: KubernetesTarget, playbook: str) -> dict[str, An
         "securityContext": _build_security_context(1000),
         "containers": [container],
         "volumes": [
-            {"name": "jobs", "configMap": {"name": f"{deployment.name}-valkey-jobs"}},
+            {"name": "jobs", "configMap": {"name": f"{deployment.valkey_service}-jobs"}},
             {"name": "tmp", "emptyDir": {}},
             *_list_volumes(deployment),
         ],

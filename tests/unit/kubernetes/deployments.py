@@ -7,11 +7,14 @@ from pathlib import Path
 from typing import Any
 
 import yaml
+from ansible.parsing.dataloader import DataLoader
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.kubernetes.deployment import (
     KubernetesTarget,
     PostgresqlSpec,
     ValkeySpec,
 )
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.settings import Settings
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.variables import Variables
 
 ROOT = Path(__file__).resolve().parents[3]
 SPEC = yaml.safe_load((ROOT / "playbooks/specs/kubernetes.yml").read_text())["argument_specs"]["main"]["options"]
@@ -29,48 +32,52 @@ STORE = {
 CERTIFICATES = {name: {"ca.crt": "ca", "tls.crt": "crt", "tls.key": "key"} for name in ("valkey", "machines")}
 
 
+def build_spec(kind: Any, given: dict[str, Any]) -> Any:
+    """Return a spec from its fields and from role variables."""
+    variables = {name: value for name, value in given.items() if name.startswith(("patroni_", "pg", "valkey_"))}
+    fields = {name: value for name, value in given.items() if name not in variables}
+    return kind(Settings(Variables(DataLoader(), variables)), **fields)
+
+
 def postgresql(**changes: Any) -> PostgresqlSpec:
     """Return three members with a database."""
     usual: dict[str, Any] = {
-        "instances": 3,
         "major": 17,
-        "release": "trixie",
         "parameters": {"max_connections": 200, "archive_command": "/bin/true", "ssl": "on", "log_lock_waits": True},
         "users": [
             {"name": "orderuser", "password": "user-secret", "flags": ["CREATEDB", "NOSUPERUSER"]},
             {"name": "streaming_replica", "password": "unused", "flags": ["LOGIN", "REPLICATION"]},
         ],
-        "databases": [
+        "patroni_databases": [
             {"name": "order_db", "owner": "orderuser", "extensions": ["pg_trgm"], "schemas": ["akka_journal"]}
         ],
         "hosts": ["192.0.2.31", "192.0.2.32", "192.0.2.33"],
-        "repositories": [{"name": "main", "type": "host"}, STORE],
-        "replication_networks": ["198.51.100.0/24"],
-        "application_networks": ["198.51.100.0/24"],
+        "pgbackrest_repositories": [{"name": "main", "type": "host"}, STORE],
+        "patroni_replication_networks": ["198.51.100.0/24"],
+        "patroni_application_networks": ["198.51.100.0/24"],
         "replication_password": "replication-secret",
-        "pools": {"max_client_conn": 1000},
     }
-    return PostgresqlSpec(**{**usual, **changes})
+    return build_spec(PostgresqlSpec, {**usual, **changes})
 
 
 def valkey(**changes: Any) -> ValkeySpec:
     """Return six servers with a user."""
     usual: dict[str, Any] = {
         "instances": 6,
-        "replicas": 1,
+        "valkey_replicas": 1,
         "version": "8.1",
         "users": [{"name": "orderapp", "password": "app-secret"}],
-        "default_rules": "~* &* +@all -@admin",
-        "node_timeout": 5000,
-        "full_coverage": False,
-        "policy": "noeviction",
-        "appendonly": True,
-        "appendfsync": "everysec",
-        "save": ["900 1"],
+        "valkey_user_rules": "~* &* +@all -@admin",
+        "valkey_node_timeout": 5000,
+        "valkey_require_full_coverage": False,
+        "valkey_maxmemory_policy": "noeviction",
+        "valkey_appendonly": True,
+        "valkey_appendfsync": "everysec",
+        "valkey_save": ["900 1"],
         "admin_password": "admin-secret",
         "replication_password": "link-secret",
     }
-    return ValkeySpec(**{**usual, **changes})
+    return build_spec(ValkeySpec, {**usual, **changes})
 
 
 def tier(**options: Any) -> KubernetesTarget:
@@ -93,11 +100,16 @@ def variants() -> dict[str, KubernetesTarget]:
     for kind in ("shared", "sas", "auto"):
         repositories = [{**azure, "key_type": kind}]
         found[f"azure {kind}"] = KubernetesTarget(
-            "orders", tier().options, postgresql(repositories=repositories), valkey(version="9.1")
+            "orders", tier().options, postgresql(pgbackrest_repositories=repositories), valkey(version="9.1")
         )
-    found["one member"] = KubernetesTarget("orders", tier().options, postgresql(instances=1, databases=[]), None)
+    found["one member"] = KubernetesTarget(
+        "orders", tier().options, postgresql(hosts=["192.0.2.31"], patroni_databases=[]), None
+    )
     found["synchronous"] = KubernetesTarget(
-        "orders", tier().options, postgresql(synchronous_mode="synchronous", synchronous_strict=True), None
+        "orders",
+        tier().options,
+        postgresql(patroni_synchronous_mode="synchronous", patroni_synchronous_mode_strict=True),
+        None,
     )
     found["valkey alone"] = KubernetesTarget("orders", tier().options, None, valkey())
     return found

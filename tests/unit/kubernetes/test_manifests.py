@@ -151,21 +151,22 @@ def test_password_change_restarts_pods() -> None:
         (tier(kubernetes_namespace="My_Space"), "kubernetes_namespace is 'My_Space'"),
         (tier(kubernetes_valkey_memory="lots"), "kubernetes_valkey_memory is 'lots'. Expected"),
         (tier(kubernetes_backup_repository="main"), "Choose from offsite, none"),
-        (replace(tier(), postgresql=postgresql(repositories=[])), "no s3 or azure repository"),
-        (replace(tier(), postgresql=postgresql(pool_mode="statement")), "pgbouncer_pool_mode is statement"),
-        (replace(tier(), postgresql=postgresql(databases=[{"name": "a"}])), "a without an owner"),
+        (replace(tier(), postgresql=postgresql(pgbackrest_repositories=[])), "no s3 or azure repository"),
+        (replace(tier(), postgresql=postgresql(pgbouncer_pool_mode="statement")), "pgbouncer_pool_mode is statement"),
+        (replace(tier(), postgresql=postgresql(patroni_databases=[{"name": "a"}])), "a without an owner"),
         (
-            replace(tier(), postgresql=postgresql(databases=[{"name": "a", "owner": "x"}])),
+            replace(tier(), postgresql=postgresql(patroni_databases=[{"name": "a", "owner": "x"}])),
             "missing from patroni_users: x",
         ),
         (
             replace(
-                tier(), postgresql=postgresql(databases=[{"name": n, "owner": "orderuser"} for n in ("a_b", "a-b")])
+                tier(),
+                postgresql=postgresql(patroni_databases=[{"name": n, "owner": "orderuser"} for n in ("a_b", "a-b")]),
             ),
             "a_b, a-b map to the same Kubernetes name",
         ),
         (
-            replace(tier(kubernetes_bootstrap="replica"), postgresql=postgresql(replication_networks=[])),
+            replace(tier(kubernetes_bootstrap="replica"), postgresql=postgresql(patroni_replication_networks=[])),
             "patroni_replication_networks is empty",
         ),
         (
@@ -173,11 +174,11 @@ def test_password_change_restarts_pods() -> None:
             "no streaming_replica user with LOGIN and REPLICATION",
         ),
         (
-            replace(tier(kubernetes_bootstrap="import"), postgresql=postgresql(application_networks=[])),
+            replace(tier(kubernetes_bootstrap="import"), postgresql=postgresql(patroni_application_networks=[])),
             "patroni_application_networks is empty",
         ),
         (
-            replace(tier(kubernetes_bootstrap="import"), postgresql=postgresql(databases=[])),
+            replace(tier(kubernetes_bootstrap="import"), postgresql=postgresql(patroni_databases=[])),
             "requires exactly one database",
         ),
         (replace(tier(), valkey=valkey(instances=4)), "resulting in 2 primaries"),

@@ -57,7 +57,8 @@ def test_endpoints(task_vars: dict[str, Any]) -> None:
 def test_kubernetes_deployment(task_vars: dict[str, Any]) -> None:
     deployment = _kubernetes_manifests.DeploymentBuilder(DataLoader(), task_vars, "trixie").build_deployment({})
     postgresql, valkey = deployment.postgresql, deployment.valkey
-    assert (postgresql.major, postgresql.port, postgresql.pools["default_pool_size"]) == (17, 5432, 20)
+    assert (postgresql.major, postgresql.hosts) == (17, ["192.0.2.1", "192.0.2.2"])
+    assert (postgresql.settings.ports["postgresql"], postgresql.settings.pgbouncer_default_pool_size) == (5432, 20)
     assert (valkey.instances, valkey.version, valkey.users[0]["password"]) == (4, "8.1", "given")
 
 
