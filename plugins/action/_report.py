@@ -141,33 +141,23 @@ def compare_agent_versions(answer):
 
 def collect_findings(status, answers, plan, options):
     """Return the findings from the status model, the engine checks, and the comparison of pools with primary sessions."""
+    by_host = {query: cluster_status.index_answers_by_host(plan["addresses"], one) for query, one in answers.items()}
     checks = {
         name: next(filter(None, answers[query]), {}) if engine in plan["checks"]["engines"] else None
         for query, (name, engine) in CHECKS.items()
     }
-    checks |= {
-        f"PostgreSQL on {name}": one for name, one in zip(plan["addresses"], answers["member"], strict=True) if one
-    }
-    installed = {name: one for name, one in zip(plan["addresses"], answers["requirements"], strict=True) if one}
-    checks |= {f"PostgreSQL files on {name}": one for name, one in installed.items() if not one["result"]}
-    members = {name: one["result"] for name, one in installed.items() if one["result"]}
-    checks |= {
-        f"backup destinations of {name}": one
-        for name, one in zip(plan["addresses"], answers["destinations"], strict=True)
-        if one
-    }
+    checks |= {f"PostgreSQL on {name}": one for name, one in by_host["member"].items()}
+    checks |= {f"PostgreSQL files on {name}": one for name, one in by_host["requirements"].items() if not one["result"]}
+    checks |= {f"backup destinations of {name}": one for name, one in by_host["destinations"].items()}
     days = options["certificate_days_warning"], options["certificate_days_critical"]
     primary = (checks["postgresql"] or {}).get("result", {})
     sessions = [BackendSession(**session) for session in primary.get("sessions", [])]
-    pools = {
-        balancer: answer["servers"]
-        for balancer, answer in zip(plan["addresses"], answers["pgbouncer"], strict=True)
-        if answer
-    }
     return [
         *cluster_checks.check_cluster({**status, "variables": plan["checks"].get("variables")}, checks, days),
-        *check_pooled_sessions(sessions, pools),
-        *check_member_requirements(members),
+        *check_pooled_sessions(sessions, {name: one["servers"] for name, one in by_host["pgbouncer"].items()}),
+        *check_member_requirements(
+            {name: one["result"] for name, one in by_host["requirements"].items() if one["result"]}
+        ),
     ]
 
 

@@ -66,7 +66,6 @@ import json
 
 from ansible.module_utils.basic import AnsibleModule
 
-from ..module_utils.host.process import run
 from ..module_utils.monitoring.status.queries import run_queries
 
 
@@ -88,9 +87,7 @@ def main() -> None:
         supports_check_mode=True,
     )
     try:
-        module.exit_json(
-            changed=False, answers=run_queries(run, json.loads(module.params["questions"] or "{}")), errors=[]
-        )
+        module.exit_json(changed=False, answers=run_queries(json.loads(module.params["questions"] or "{}")), errors=[])
     except ValueError as error:
         module.fail_json(msg=f"Invalid value for the 'questions' option: {error}")
 

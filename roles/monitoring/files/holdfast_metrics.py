@@ -438,7 +438,7 @@ class MetricsCollector:
                 "haproxy": [known("haproxy", {})],
                 "pgbouncer": [known("pgbouncer", {})],
                 "patroni": [{"result": reported}],
-                "asked": [{"result": {"answers": known("routes")}}] if known("routes") else [],
+                "routes": [{"result": {"answers": known("routes")}}] if known("routes") else [],
             },
             declared=self._settings["declared"] if known("replication") else {},
         )

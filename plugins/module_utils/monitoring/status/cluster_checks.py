@@ -27,16 +27,17 @@ def check_cluster(
         *_check_hosts(model["hosts"], certificate_days),
         *_check_hosts_share_ca(model),
         *_check_client_ca_isolation(model["hosts"]),
-    ]
-    findings += [*_check_virtual_ip(model["vip"]), *_check_member_addresses(model)]
-    findings += [
+        *_check_virtual_ip(model["vip"]),
+        *_check_member_addresses(model),
         *_check_haproxy_routing(model),
         *_check_balancer_probes(model),
         *_check_pgbouncer_pools(model["pools"]),
         *_check_patroni_timeouts(model),
     ]
-    findings += _parse_findings(model["etcd"]["findings"]) if model["etcd"] else []
-    for engine, answer in {**checks, "etcd": _to_etcd_check_result(model["etcd"])}.items():
+    if etcd := model["etcd"]:
+        findings += _parse_findings(etcd["findings"])
+        checks = {**checks, "etcd": etcd if etcd["errors"] else None}
+    for engine, answer in checks.items():
         if answer is not None:
             findings += _extract_check_findings(engine, answer)
     for host, answer in model["clients"].items():
@@ -346,12 +347,6 @@ def _build_unreachable_finding(service: str, host: str, error: str) -> Finding:
         error,
         "a response",
         f"Check `systemctl status {unit}` for the cause, then start the service.",
-    )
-
-
-def _to_etcd_check_result(etcd: StatusData | None) -> StatusData | None:
-    return (
-        None if etcd is None else {"errors": etcd["errors"], "result": {"findings": []} if not etcd["errors"] else {}}
     )
 
 

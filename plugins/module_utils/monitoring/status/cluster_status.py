@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Any
 
 from ...haproxy.stats import list_up_servers
@@ -38,7 +38,7 @@ def group_results_by_query(
             {"error": "; ".join(answer["errors"]), **empty, **answer["result"]} if answer else {}
             for answer in found[service]
         ]
-    return {**found, "asked": found["routes"]}
+    return found
 
 
 def build_cluster_status(
@@ -61,9 +61,9 @@ def build_cluster_status(
     addresses, zones: values by host name.
     engines: the engines in the inventory (etcd, patroni, valkey).
     answers: results by query (host, haproxy, pgbouncer and the engines), one per host in the order of `addresses`, empty if the host
-        was not queried. The keys asked, served, backup, programs and trends are optional.
+        was not queried. The keys routes, served, backup, programs and trends are optional.
     declared: the expected Patroni timings, in seconds.
-    authorities: digests of the controller's CA certificates.
+    ca_digests: digests of the controller's CA certificates.
     """
     served = answers.get("served") or [{}] * len(addresses)
     programs = answers.get("programs") or [{}] * len(addresses)
@@ -76,6 +76,10 @@ def build_cluster_status(
     by_engine = {
         engine: next(filter(None, answers[engine]), NO_HOST) if engine in engines else None for engine in ENGINES
     }
+
+    def summarize_each_host(query: str, summarize: Callable[[str, QueryResult], object]) -> list[object]:
+        return [summarize(*item) for item in index_answers_by_host(addresses, answers.get(query)).items()]
+
     return {
         "cluster": cluster,
         "time": time,
@@ -86,29 +90,26 @@ def build_cluster_status(
         "hosts": hosts,
         "patroni": _summarize_patroni(by_engine["patroni"]),
         "etcd": _summarize_etcd(by_engine["etcd"]),
-        "routing": [
-            _summarize_haproxy_routing(*item) for item in zip(addresses, answers["haproxy"], strict=True) if item[1]
-        ],
-        "asked": _summarize_balancer_probes(next(filter(None, answers.get("asked") or []), None)),
-        "pools": [_summarize_pools(*item) for item in zip(addresses, answers["pgbouncer"], strict=True) if item[1]],
+        "routing": summarize_each_host("haproxy", _summarize_haproxy_routing),
+        "asked": _summarize_balancer_probes(next(filter(None, answers.get("routes") or []), None)),
+        "pools": summarize_each_host("pgbouncer", _summarize_pools),
         "valkey": _summarize_valkey(by_engine["valkey"], addresses),
         "trends": _summarize_metric_trends(next(filter(None, answers.get("trends") or []), {})),
-        **{name: _index_results_by_member(addresses, answers.get(name) or []) for name in ("queries", "tuning")},
-        "clients": {
-            name: answer
-            for name, answer in zip(addresses, answers.get("clients") or [], strict=False)
-            if "errors" in answer
-        },
-        "backup": [
-            _summarize_backups(*item)
-            for item in zip(addresses, answers.get("backup") or [], strict=False)
-            if "errors" in item[1]
-        ],
+        **{name: _index_results_by_member(addresses, answers.get(name)) for name in ("queries", "tuning")},
+        "clients": index_answers_by_host(addresses, answers.get("clients")),
+        "backup": summarize_each_host("backup", _summarize_backups),
     }
 
 
-def _index_results_by_member(names: Collection[str], answers: Sequence[QueryResult]) -> dict[str, Any]:
-    return {name: {"errors": one["errors"], **one["result"]} for name, one in zip(names, answers, strict=False) if one}
+def index_answers_by_host(names: Collection[str], answers: Sequence[QueryResult] | None) -> dict[str, QueryResult]:
+    """Return the answers to one query by host name, without the hosts that were not queried."""
+    return {name: answer for name, answer in zip(names, answers or (), strict=False) if answer}
+
+
+def _index_results_by_member(names: Collection[str], answers: Sequence[QueryResult] | None) -> dict[str, Any]:
+    return {
+        name: {"errors": one["errors"], **one["result"]} for name, one in index_answers_by_host(names, answers).items()
+    }
 
 
 def _summarize_metric_trends(answer: QueryResult) -> dict[str, Any]:
@@ -199,12 +200,9 @@ def _summarize_etcd_member(member: QueryResult) -> dict[str, Any]:
 
 
 def _summarize_haproxy_routing(name: str, answer: QueryResult) -> dict[str, Any]:
-    to = (
-        {frontend: list_up_servers(dict(answer), f"{frontend}_members") for frontend in FRONTENDS}
-        if not answer["error"]
-        else {}
-    )
-    return {"balancer": name, "error": answer["error"], "routes": to}
+    frontends = () if answer["error"] else FRONTENDS
+    routes = {frontend: list_up_servers(dict(answer), f"{frontend}_members") for frontend in frontends}
+    return {"balancer": name, "error": answer["error"], "routes": routes}
 
 
 def _summarize_balancer_probes(answer: QueryResult | None) -> dict[str, Any] | None:

@@ -10,7 +10,7 @@ from typing import Any
 from ...host.files import mounts
 from ...host.files.content import read_text
 from ...host.kernel import reboot, watchdog
-from ...host.process import CommandRunner
+from ...host.process import run
 from ...host.progress import progress_file
 from ...host.progress.estimate import progress_to_dict
 from . import host_inspection, unfinished_operations
@@ -23,7 +23,7 @@ ARGUMENTS: dict[str, Any] = {
 }
 
 
-def gather_host_state(run: CommandRunner, options: Mapping[str, Any]) -> dict[str, Any]:
+def gather_host_state(options: Mapping[str, Any]) -> dict[str, Any]:
     """Return the host's units, addresses, certificates and running operations. See ARGUMENTS for the options."""
     units, directory = options["units"], options["certificates"]
     return {

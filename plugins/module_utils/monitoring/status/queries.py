@@ -6,7 +6,7 @@ Each query imports its code when it is requested. Most hosts run few queries, an
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from typing import Any
@@ -16,7 +16,7 @@ from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ...errors import OperationError
 from ...health import Finding, finding_to_dict
 from ...host.files.content import read_text
-from ...host.process import CommandRunner
+from ...host.process import run
 
 Options = dict[str, Any]
 QueryResult = dict[str, Any]
@@ -27,16 +27,16 @@ TIMEOUT = {"type": "float", "default": 5}
 class StatusQuery:
     """A status query.
 
-    `execute` receives a command runner and options validated against `arguments`, and may raise any exception.
+    `execute` receives options validated against `arguments`, and may raise any exception.
     `is_exclusive` prevents concurrent execution for queries that temporarily change the process's effective user.
     """
 
-    execute: Callable[[CommandRunner, Options], QueryResult]
+    execute: Callable[[Options], QueryResult]
     arguments: Mapping[str, Any] = field(default_factory=dict)
     is_exclusive: bool = False
 
 
-def _findings_to_result(findings: list[Finding]) -> QueryResult:
+def _findings_to_result(findings: Iterable[Finding]) -> QueryResult:
     return {"findings": [finding_to_dict(finding) for finding in findings]}
 
 
@@ -49,7 +49,7 @@ def _build_host_query() -> StatusQuery:
 def _build_served_query() -> StatusQuery:
     from ...host.tls import probe
 
-    def execute(_run: CommandRunner, options: Options) -> QueryResult:
+    def execute(options: Options) -> QueryResult:
         return {"problems": probe.probe_servers(options["endpoints"], options["ca_cert"], {}, timeout=0)}
 
     endpoints = {"type": "list", "elements": "dict", "required": True, "options": probe.ENDPOINT_SPEC}
@@ -59,7 +59,7 @@ def _build_served_query() -> StatusQuery:
 def _build_haproxy_query() -> StatusQuery:
     from ...haproxy import runtime, stats
 
-    def execute(_run: CommandRunner, options: Options) -> QueryResult:
+    def execute(options: Options) -> QueryResult:
         try:
             return stats.parse_stats(runtime.send_command(options["socket"], "show stat", options["timeout"]))
         except OSError as error:
@@ -72,9 +72,7 @@ def _build_pgbouncer_query() -> StatusQuery:
     from ...pgbouncer import local_console
 
     return StatusQuery(
-        lambda _run, options: dict(
-            local_console.read_pool_status(options["socket"], options["user"], options["timeout"])
-        ),
+        lambda options: dict(local_console.read_pool_status(options["socket"], options["user"], options["timeout"])),
         {"socket": {"type": "path", "required": True}, "user": {"type": "str", "default": ""}, "timeout": TIMEOUT},
         is_exclusive=True,
     )
@@ -86,17 +84,12 @@ def _build_backup_query() -> StatusQuery:
     from ...backup.valkey.restore_planning import STATE_FILE
     from . import unfinished_operations
 
-    def execute(_run: CommandRunner, options: Options) -> QueryResult:
+    def execute(options: Options) -> QueryResult:
         host = context.load_backup_context(options["config"])
         report = overview.build_report(host, deep=False)
         record = read_text(f"{host.backup_dir}/{STATE_FILE}") if host.backup_dir else ""
-        return {
-            **report,
-            "findings": [
-                *report["findings"],
-                *map(finding_to_dict, unfinished_operations.check_valkey_restore(record)),
-            ],
-        }
+        unfinished = map(finding_to_dict, unfinished_operations.check_valkey_restore(record))
+        return {**report, "findings": [*report["findings"], *unfinished]}
 
     return StatusQuery(execute, {"config": {"type": "path", "default": context.CONFIG}})
 
@@ -105,7 +98,7 @@ def _build_destinations_query() -> StatusQuery:
     from ...backup.storage import destination_checks
 
     return StatusQuery(
-        lambda _run, options: _findings_to_result(destination_checks.check_destinations(options)),
+        lambda options: _findings_to_result(destination_checks.check_destinations(options)),
         destination_checks.ARGUMENTS,
     )
 
@@ -115,7 +108,7 @@ def _build_programs_query() -> StatusQuery:
     from ...host.agents.observe import read_installed_program
 
     return StatusQuery(
-        lambda _run, options: {
+        lambda options: {
             name: installation.summarize_program(read_installed_program(name)) for name in options["names"]
         },
         {"names": {"type": "list", "elements": "str", "required": True}},
@@ -126,7 +119,7 @@ def _build_clients_query() -> StatusQuery:
     from ...pgbouncer import pool_inspection
 
     return StatusQuery(
-        lambda run, options: _findings_to_result(pool_inspection.find_client_pooling_problems(run, options)),
+        lambda options: _findings_to_result(pool_inspection.find_client_pooling_problems(run, options)),
         pool_inspection.ARGUMENTS,
         is_exclusive=True,
     )
@@ -136,7 +129,7 @@ def _build_member_query() -> StatusQuery:
     from . import postgresql_checks
 
     return StatusQuery(
-        lambda _run, options: _findings_to_result(postgresql_checks.check_local_server(options)),
+        lambda options: _findings_to_result(postgresql_checks.check_local_server(options)),
         postgresql_checks.ARGUMENTS,
     )
 
@@ -144,7 +137,7 @@ def _build_member_query() -> StatusQuery:
 def _build_requirements_query() -> StatusQuery:
     from ...postgresql import requirements
 
-    return StatusQuery(lambda _run, options: requirements.check_host_requirements(options), requirements.ARGUMENTS)
+    return StatusQuery(requirements.check_host_requirements, requirements.ARGUMENTS)
 
 
 def _build_queries_query() -> StatusQuery:
@@ -152,7 +145,7 @@ def _build_queries_query() -> StatusQuery:
     from . import activity
 
     return StatusQuery(
-        lambda _run, options: {**activity.read_sql_activity(options), **activity.estimate_bloat(options)}, LOGIN_OPTIONS
+        lambda options: {**activity.read_sql_activity(options), **activity.estimate_bloat(options)}, LOGIN_OPTIONS
     )
 
 
@@ -160,15 +153,13 @@ def _build_tuning_query() -> StatusQuery:
     from ...postgresql.admin_session import LOGIN_OPTIONS
     from . import postgresql_checks
 
-    return StatusQuery(
-        lambda _run, options: {"parameters": postgresql_checks.read_tuned_parameters(options)}, LOGIN_OPTIONS
-    )
+    return StatusQuery(lambda options: {"parameters": postgresql_checks.read_tuned_parameters(options)}, LOGIN_OPTIONS)
 
 
 def _build_etcd_query() -> StatusQuery:
     from ...etcd import observe
 
-    def execute(_run: CommandRunner, options: Options) -> QueryResult:
+    def execute(options: Options) -> QueryResult:
         return {**(found := observe.check_cluster_health(options)), **_findings_to_result(found["findings"])}
 
     return StatusQuery(execute, observe.ARGUMENTS)
@@ -178,12 +169,12 @@ def _build_patroni_query() -> StatusQuery:
     from ...patroni import cluster, connection, preconditions
     from ...postgresql import cluster_info
 
-    def execute(_run: CommandRunner, options: Options) -> QueryResult:
+    def execute(options: Options) -> QueryResult:
         client = connection.create_client(options)
         found = cluster.parse_cluster(client.get("/cluster"))
         return {
             **cluster_info.build_cluster_info(client, found, options),
-            **_findings_to_result(list(preconditions.check_paused_or_scheduled(found))),
+            **_findings_to_result(preconditions.check_paused_or_scheduled(found)),
         }
 
     return StatusQuery(execute, connection.build_argument_spec(**cluster_info.MONITOR_OPTIONS))
@@ -192,13 +183,10 @@ def _build_patroni_query() -> StatusQuery:
 def _build_valkey_query() -> StatusQuery:
     from ...valkey import connection, member_status
 
-    def execute(_run: CommandRunner, options: Options) -> QueryResult:
+    def execute(options: Options) -> QueryResult:
         connection.require_client_library()
-        return (
-            member_status.inspect_sentinel_group(options)
-            if options["sentinel_port"]
-            else member_status.inspect_cluster(options)
-        )
+        inspect = member_status.inspect_sentinel_group if options["sentinel_port"] else member_status.inspect_cluster
+        return inspect(options)
 
     login = {
         **connection.build_server_argument_spec(),
@@ -211,7 +199,7 @@ def _build_valkey_query() -> StatusQuery:
 def _build_shards_query() -> StatusQuery:
     from ...valkey import connection, replication_check
 
-    def execute(_run: CommandRunner, options: Options) -> QueryResult:
+    def execute(options: Options) -> QueryResult:
         connection.require_client_library()
         return _findings_to_result(replication_check.check_from_module_params(options))
 
@@ -221,7 +209,7 @@ def _build_shards_query() -> StatusQuery:
 def _build_routes_query() -> StatusQuery:
     from ...haproxy import route_probe
 
-    return StatusQuery(lambda _run, options: route_probe.probe_routes(options), route_probe.ARGUMENTS)
+    return StatusQuery(route_probe.probe_routes, route_probe.ARGUMENTS)
 
 
 def _build_replication_query() -> StatusQuery:
@@ -229,7 +217,7 @@ def _build_replication_query() -> StatusQuery:
     from ...host.facts import parse_installed_packages
     from ...postgresql import replication_check
 
-    def execute(_run: CommandRunner, options: Options) -> QueryResult:
+    def execute(options: Options) -> QueryResult:
         packages = parse_installed_packages(read_text("/var/lib/dpkg/status"))
         installed = versions.parse_component_versions(packages).get("patroni")
         lacks_quorum = installed and not versions.detect_supported_features("patroni", installed)["quorum"]
@@ -243,7 +231,7 @@ def _build_replication_query() -> StatusQuery:
 def _build_trends_query() -> StatusQuery:
     from . import trends
 
-    return StatusQuery(lambda _run, options: trends.fetch_metric_trends(options), trends.ARGUMENTS)
+    return StatusQuery(trends.fetch_metric_trends, trends.ARGUMENTS)
 
 
 # The function _build_NAME_query defines the query NAME. Each query accepts the same options as its standalone module.
@@ -254,7 +242,7 @@ QUERIES = {
 }
 
 
-def run_queries(run: CommandRunner, requests: Mapping[str, Mapping[str, Any]]) -> dict[str, QueryResult]:
+def run_queries(requests: Mapping[str, Mapping[str, Any]]) -> dict[str, QueryResult]:
     """Run the queries and return each one's `result` (empty on failure) and per-server `errors`.
 
     `requests` maps query names to shared `options` and `candidates`, a list of server-specific options. The first server to respond
@@ -274,27 +262,25 @@ def run_queries(run: CommandRunner, requests: Mapping[str, Mapping[str, Any]]) -
         for name, options in checked.validated_parameters.items()
     }
     exclusive = {
-        name: _query_servers_until_success(run, queries[name], each)
+        name: _query_servers_until_success(queries[name], each)
         for name, each in candidates.items()
         if queries[name].is_exclusive
     }
     with ThreadPoolExecutor(max_workers=len(QUERIES)) as workers:
         concurrent = {
-            name: workers.submit(_query_servers_until_success, run, queries[name], each)
+            name: workers.submit(_query_servers_until_success, queries[name], each)
             for name, each in candidates.items()
             if name not in exclusive
         }
     return {**exclusive, **{name: future.result() for name, future in concurrent.items()}}
 
 
-def _query_servers_until_success(
-    run: CommandRunner, query: StatusQuery, candidates: Mapping[str, Options]
-) -> QueryResult:
+def _query_servers_until_success(query: StatusQuery, candidates: Mapping[str, Options]) -> QueryResult:
     """Return the first successful result. `candidates` maps servers to their options."""
     errors: list[str] = []
     for server, options in candidates.items():
         try:
-            return {"answered_by": server, "errors": errors, "result": query.execute(run, options)}
+            return {"answered_by": server, "errors": errors, "result": query.execute(options)}
         except Exception as error:
             # One failure must not discard the other results. The collection's own errors are clear without their type.
             is_clear = isinstance(error, OSError) or type(error).__module__.startswith("ansible_collections.")

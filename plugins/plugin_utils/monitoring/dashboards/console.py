@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import json
 import os
+from pathlib import Path
 
 from ..report.page import create_jinja_environment, read_stylesheet
 from .definitions import DASHBOARDS
@@ -17,7 +18,7 @@ def render_console_files() -> dict[str, str]:
     """Return file contents by path, relative to the parent of Prometheus's `consoles` and `user` directories."""
     return {
         **{f"consoles/{dashboard.name}.html": render_page(dashboard) for dashboard in DASHBOARDS},
-        "user/console.js": _read_asset("console.js"),
+        "user/console.js": Path(DIRECTORY, "console.js").read_text(encoding="utf-8"),
         "user/console.css": read_stylesheet(os.path.join(DIRECTORY, "console.css")),
     }
 
@@ -29,8 +30,3 @@ def render_page(dashboard: Dashboard) -> str:
         [{"expression": query.expression, "legend": query.legend} for query in panel.queries]
     )
     return environment.get_template("console.html.j2").render(dashboard=dashboard, dashboards=DASHBOARDS)
-
-
-def _read_asset(name: str) -> str:
-    with open(os.path.join(DIRECTORY, name), encoding="utf-8") as stream:
-        return stream.read()

@@ -13,6 +13,7 @@ SCHEMA = 39
 # Grafana's page is 24 columns wide.
 COLUMNS, WIDTH, HEIGHT = 24, 12, 8
 SOURCE = {"type": "prometheus", "uid": "${datasource}"}
+DATASOURCE_VARIABLE = {"name": "datasource", "type": "datasource", "query": "prometheus", "label": "Prometheus"}
 TYPES = {LINES: "timeseries", BARS: "state-timeline", LIST: "bargauge"}
 UNITS = {"": "short", "bytes": "bytes", "bytes/s": "Bps", "seconds": "s", "share": "percentunit", "1/s": "ops"}
 
@@ -32,16 +33,12 @@ def _build_dashboard(dashboard: Dashboard) -> dict[str, Any]:
         "schemaVersion": SCHEMA,
         "refresh": "30s",
         "time": {"from": "now-6h", "to": "now"},
-        "templating": {"list": [_build_datasource_variable(), _build_cluster_variable()]},
+        "templating": {"list": [DATASOURCE_VARIABLE, _build_cluster_variable()]},
         "links": [
             {"type": "dashboards", "title": "Holdfast", "tags": ["holdfast"], "keepTime": True, "includeVars": True}
         ],
         "panels": [_build_panel(panel, number) for number, panel in enumerate(dashboard.panels)],
     }
-
-
-def _build_datasource_variable() -> dict[str, Any]:
-    return {"name": "datasource", "type": "datasource", "query": "prometheus", "label": "Prometheus"}
 
 
 def _build_cluster_variable() -> dict[str, Any]:

@@ -45,9 +45,8 @@ def count_backups_by_day(answers: Iterable[Mapping[str, Any]]) -> dict[tuple[str
 def draw_chart(model: Mapping[str, Any], width: float) -> Chart | None:
     """Draw one row per engine and one column per day. Return None if no host stores backups."""
     found = count_backups_by_day(model["backup"])
-    engines = list(dict.fromkeys(item["engine"] for answer in model["backup"] for item in answer["summary"]))
-    engines += [engine for engine, _day in found if engine not in engines]
-    engines = list(dict.fromkeys(engines))
+    summarized = [item["engine"] for answer in model["backup"] for item in answer["summary"]]
+    engines = list(dict.fromkeys([*summarized, *(engine for engine, _day in found)]))
     if not engines:
         return None
     days = 35 if width > 600 else 14
@@ -59,16 +58,12 @@ def draw_chart(model: Mapping[str, Any], width: float) -> Chart | None:
     for column, day in enumerate(range(today - days + 1, today + 1)):
         x = left + column * column_width
         date = datetime.date.fromordinal(datetime.date(1970, 1, 1).toordinal() + day)
-        if date.weekday() == 0 or day == today:
-            text = "today" if day == today else date.strftime("%d %b") if width > 600 else str(date.day)
-            last = day == today
-            near = today - day < 3 and not last
-            if not near:
-                shapes.append(
-                    draw_text(
-                        x + (side if last else 0), 12, text, "small muted", anchor="end" if last else "start", size=11
-                    )
-                )
+        if day == today:
+            shapes.append(draw_text(x + side, 12, "today", "small muted", anchor="end", size=11))
+        elif date.weekday() == 0 and today - day >= 3:
+            shapes.append(
+                draw_text(x, 12, date.strftime("%d %b") if width > 600 else str(date.day), "small muted", size=11)
+            )
         for row, engine in enumerate(engines):
             y = HEAD + row * ROW
             cell = found.get((engine, day), DailyBackupCounts())

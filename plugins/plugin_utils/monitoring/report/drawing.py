@@ -55,20 +55,13 @@ def draw_box(
     x: float, y: float, width: float, height: float, css_class: str, *, title: str = "", corner: float = 0
 ) -> SvgElement:
     """Return a rectangle with the CSS class `css_class`."""
-    geometry = {
-        "x": _round_coordinate(x),
-        "y": _round_coordinate(y),
-        "width": _round_coordinate(max(0.0, width)),
-        "height": _round_coordinate(max(0.0, height)),
-    }
+    geometry = _round_coordinates(x=x, y=y, width=max(0.0, width), height=max(0.0, height))
     return SvgElement("rect", {**geometry, **({"rx": corner} if corner else {}), "class": css_class}, title=title)
 
 
 def draw_dot(x: float, y: float, radius: float, css_class: str, *, title: str = "") -> SvgElement:
     """Return a circle centered on a point."""
-    return SvgElement(
-        "circle", {"cx": _round_coordinate(x), "cy": _round_coordinate(y), "r": radius, "class": css_class}, title=title
-    )
+    return SvgElement("circle", {**_round_coordinates(cx=x, cy=y), "r": radius, "class": css_class}, title=title)
 
 
 def draw_path(points: list[tuple[float, float]], css_class: str, *, title: str = "") -> SvgElement:
@@ -80,11 +73,8 @@ def draw_path(points: list[tuple[float, float]], css_class: str, *, title: str =
 def draw_cross(x: float, y: float, radius: float, css_class: str, *, title: str = "") -> SvgElement:
     """Return an X centered on a point."""
     left, right, top, bottom = (_round_coordinate(value) for value in (x - radius, x + radius, y - radius, y + radius))
-    return SvgElement(
-        "path",
-        {"d": f"M{left} {top} L{right} {bottom} M{right} {top} L{left} {bottom}", "class": css_class},
-        title=title,
-    )
+    strokes = f"M{left} {top} L{right} {bottom} M{right} {top} L{left} {bottom}"
+    return SvgElement("path", {"d": strokes, "class": css_class}, title=title)
 
 
 def draw_text(
@@ -103,8 +93,7 @@ def draw_text(
     """
     shown = truncate_text(text, max_width, size) if max_width else text
     attributes = {
-        "x": _round_coordinate(x),
-        "y": _round_coordinate(y),
+        **_round_coordinates(x=x, y=y),
         "class": css_class,
         **({"text-anchor": anchor} if anchor != "start" else {}),
     }
@@ -126,6 +115,10 @@ def _round_coordinate(value: float) -> float:
     """Round a coordinate to a tenth of a pixel, returning whole numbers as integers."""
     rounded = round(value, 1)
     return int(rounded) if rounded == int(rounded) else rounded
+
+
+def _round_coordinates(**values: float) -> dict[str, float]:
+    return {name: _round_coordinate(value) for name, value in values.items()}
 
 
 def parse_time(text: str) -> float | None:

@@ -7,6 +7,8 @@ import base64
 import hashlib
 import os
 from collections.abc import Callable, Mapping, Sequence
+from functools import partial
+from pathlib import Path
 from typing import Any
 
 import jinja2
@@ -24,7 +26,7 @@ from . import (
     topology_chart,
     trend_chart,
 )
-from .drawing import Chart, SvgElement
+from .drawing import Chart
 from .terminal import format_backup_job
 
 DIRECTORY = os.path.dirname(__file__)
@@ -64,7 +66,7 @@ def render_report(model: Mapping[str, Any], findings: Sequence[Finding]) -> str:
             for answer in model["backup"]
             for item in answer["jobs"]
         },
-        mark=_draw_legend_marker,
+        mark=partial(topology_chart.draw_state_marker, 7, 7),
         style=style,
         digest=base64.b64encode(hashlib.sha256(style.encode()).digest()).decode(),
     )
@@ -83,19 +85,10 @@ def create_jinja_environment(directory: str) -> jinja2.Environment:
 
 def read_stylesheet(path: str) -> str:
     """Return a style sheet with the shared color definitions prepended."""
-    texts = []
-    for file in (os.path.join(DIRECTORY, "colors.css"), path):
-        with open(file, encoding="utf-8") as stream:
-            texts.append(stream.read())
-    return "".join(texts)
+    return "".join(Path(file).read_text(encoding="utf-8") for file in (os.path.join(DIRECTORY, "colors.css"), path))
 
 
 def _draw_wide_and_narrow(draw: DrawChart, model: Mapping[str, Any]) -> dict[str, Chart]:
     """Draw a chart at both widths. Return an empty dict if there is no data."""
     drawn = {"wide": draw(model, WIDE), "narrow": draw(model, NARROW)}
     return {name: drawing for name, drawing in drawn.items() if drawing is not None}
-
-
-def _draw_legend_marker(state: str) -> SvgElement:
-    """Return a topology marker for the legend."""
-    return topology_chart.draw_state_marker(7, 7, state)

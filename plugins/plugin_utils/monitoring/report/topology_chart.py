@@ -12,6 +12,7 @@ from .drawing import Chart, SvgElement, draw_box, draw_cross, draw_dot, draw_pat
 
 StatusData = Mapping[str, Any]
 LEADER, REPLICA, RUNNING, FAILED = "leads", "follows", "runs", "broken"
+WORKING_STATES = ("streaming", "running", "in archive recovery")
 CARD, PAD, ROW, TITLE, ZONE, BUS = 214.0, 12.0, 20.0, 34.0, 24.0, 30.0
 
 
@@ -19,7 +20,6 @@ CARD, PAD, ROW, TITLE, ZONE, BUS = 214.0, 12.0, 20.0, 34.0, 24.0, 30.0
 class ServiceStatusLine:
     """A host's role in one component. `state` is LEADER, REPLICA, RUNNING or FAILED, and `text` is the label."""
 
-    tier: str
     state: str
     text: str
 
@@ -51,7 +51,7 @@ def _build_host_card(model: StatusData, host: StatusData) -> HostCard:
     member = members.get(name)
     is_leader = member is not None and _is_leader(member)
     is_replica = member is not None and not is_leader
-    working = member is not None and member["state"] in ("streaming", "running", "in archive recovery")
+    working = member is not None and member["state"] in WORKING_STATES
     lag = format_size(member["lag"]) if member and member["lag"] is not None else "? bytes"
     return HostCard(
         name=name,
@@ -78,7 +78,7 @@ def _list_service_lines(model: StatusData, host: StatusData, member: StatusData 
         if one["name"] == name:
             state = FAILED if one["error"] else LEADER if name == etcd["leader"] else REPLICA
             yield ServiceStatusLine(
-                "etcd", state, {FAILED: "etcd: no response", LEADER: "etcd leader"}.get(state, "etcd member")
+                state, {FAILED: "etcd: no response", LEADER: "etcd leader"}.get(state, "etcd member")
             )
     valkey = (model["valkey"] or {"nodes": []})["nodes"]
     hosts = {node["id"]: node["host"] for node in valkey}
@@ -89,44 +89,40 @@ def _list_service_lines(model: StatusData, host: StatusData, member: StatusData 
         if route["balancer"] == name:
             to = ", ".join(route["routes"]["read_write"]) if not route["error"] else ""
             yield ServiceStatusLine(
-                "routing", RUNNING if to else FAILED, f"writes go to {to}" if to else "HAProxy: no write backend"
+                RUNNING if to else FAILED, f"writes go to {to}" if to else "HAProxy: no write backend"
             )
     for answer in model["backup"]:
         if answer["host"] == name:
-            yield ServiceStatusLine("backup", FAILED if answer["errors"] else RUNNING, "backups")
+            yield ServiceStatusLine(FAILED if answer["errors"] else RUNNING, "backups")
     if name in model["vip"]["holders"]:
-        yield ServiceStatusLine("address", RUNNING, f"VIP {model['vip']['address']}")
+        yield ServiceStatusLine(RUNNING, f"VIP {model['vip']['address']}")
     for unit in host["units"]:
         if unit["state"] != "active":
-            yield ServiceStatusLine("unit", FAILED, f"{unit['name'].removesuffix('.service')} {unit['state']}")
+            yield ServiceStatusLine(FAILED, f"{unit['name'].removesuffix('.service')} {unit['state']}")
 
 
 def _describe_postgresql(member: StatusData) -> ServiceStatusLine:
     if _is_leader(member):
         return ServiceStatusLine(
-            "postgresql", LEADER, "PostgreSQL primary" if member["role"] == "leader" else "PostgreSQL standby leader"
+            LEADER, "PostgreSQL primary" if member["role"] == "leader" else "PostgreSQL standby leader"
         )
-    working = member["state"] in ("streaming", "running", "in archive recovery")
+    working = member["state"] in WORKING_STATES
     kind = {"sync_standby": "synchronous replica", "quorum_standby": "quorum replica"}.get(member["role"], "replica")
     return ServiceStatusLine(
-        "postgresql",
-        REPLICA if working else FAILED,
-        f"PostgreSQL {kind}" if working else f"PostgreSQL {member['state']}",
+        REPLICA if working else FAILED, f"PostgreSQL {kind}" if working else f"PostgreSQL {member['state']}"
     )
 
 
 def _describe_valkey(node: StatusData, hosts: Mapping[str, str]) -> ServiceStatusLine:
     if node["error"]:
-        return ServiceStatusLine("valkey", FAILED, f"Valkey {node['port']}: no response")
+        return ServiceStatusLine(FAILED, f"Valkey {node['port']}: no response")
     if node["role"] == "replica":
         down = node["link_up"] is False
         of = hosts.get(node["primary"], "?")
         return ServiceStatusLine(
-            "valkey",
-            FAILED if down else REPLICA,
-            f"Valkey {node['port']} {'no link to' if down else 'replica of'} {of}",
+            FAILED if down else REPLICA, f"Valkey {node['port']} {'no link to' if down else 'replica of'} {of}"
         )
-    return ServiceStatusLine("valkey", LEADER, f"Valkey {node['port']} primary")
+    return ServiceStatusLine(LEADER, f"Valkey {node['port']} primary")
 
 
 @dataclass(frozen=True)
@@ -214,7 +210,7 @@ def _draw_host_card(host_card: HostCard, x: float, y: float, width: float, heigh
     yield draw_text(x + 12, y + 22, host_card.name, "name", max_width=width - 24, size=14)
     if estimate_text_width(host_card.name, 15) + estimate_text_width(host_card.address, 11) + 32 < width:
         yield draw_text(x + width - 12, y + 22, host_card.address, "small muted", anchor="end", size=11)
-    lines = [*([ServiceStatusLine("host", FAILED, "no response")] if host_card.error else []), *host_card.lines]
+    lines = [*([ServiceStatusLine(FAILED, "no response")] if host_card.error else []), *host_card.lines]
     for number, line in enumerate(lines):
         middle = y + TITLE + number * ROW + 8
         yield draw_state_marker(x + 17, middle, line.state)
@@ -248,33 +244,18 @@ def _draw_replication_arrows(
         row = [other.card for other in grid if other.band == cell.band]
         return tops[cell.band] + BUS + _measure_zone_label(row)
 
-    yield draw_path(
-        [(get_center_x(leader), get_card_top(leader)), (get_center_x(leader), get_connector_y(leader.band))], "stream"
-    )
+    origin = (get_center_x(leader), get_connector_y(leader.band))
+    yield draw_path([(get_center_x(leader), get_card_top(leader)), origin], "stream")
     for cell in replicas:
-        css_class = "stream cut" if cell.card.is_failed else "stream"
-        x, end = get_center_x(cell), get_card_top(cell) - 1
-        if cell.band == leader.band:
-            start = [(get_center_x(leader), get_connector_y(leader.band))]
-        else:
-            start = [
-                (get_center_x(leader), get_connector_y(leader.band)),
-                (4.0, get_connector_y(leader.band)),
-                (4.0, get_connector_y(cell.band)),
-            ]
-        tooltip = f"{leader.card.name} to {cell.card.name}: {cell.card.lag_label}"
-        yield draw_path([*start, (x, get_connector_y(cell.band)), (x, end)], css_class, title=tooltip)
-        yield draw_path(
-            [(x - 4, end - 6), (x, end), (x + 4, end - 6)], "arrow lost" if cell.card.is_failed else "arrow"
-        )
-        behind = cell.card.lag_label if cell.card.is_failed else f"{cell.card.lag_label} behind"
-        yield draw_text(
-            x + 8,
-            get_connector_y(cell.band) + 16,
-            behind,
-            "small bad" if cell.card.is_failed else "small text",
-            size=11,
-        )
+        x, y, end = get_center_x(cell), get_connector_y(cell.band), get_card_top(cell) - 1
+        is_failed, lag = cell.card.is_failed, cell.card.lag_label
+        # A line to another row passes through the gutter.
+        detour = [] if cell.band == leader.band else [(4.0, origin[1]), (4.0, y)]
+        tooltip = f"{leader.card.name} to {cell.card.name}: {lag}"
+        yield draw_path([origin, *detour, (x, y), (x, end)], "stream cut" if is_failed else "stream", title=tooltip)
+        yield draw_path([(x - 4, end - 6), (x, end), (x + 4, end - 6)], "arrow lost" if is_failed else "arrow")
+        label, css_class = (lag, "small bad") if is_failed else (f"{lag} behind", "small text")
+        yield draw_text(x + 8, y + 16, label, css_class, size=11)
 
 
 def _describe_topology(found: Sequence[HostCard]) -> str:

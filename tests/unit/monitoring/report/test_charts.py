@@ -94,9 +94,7 @@ def test_leader_changes_are_described() -> None:
 
 
 def build_card(name: str, zone: str, lines: int, stream: str, leads: bool) -> topology_chart.HostCard:
-    reported = tuple(
-        topology_chart.ServiceStatusLine("valkey", topology_chart.RUNNING, "Valkey") for _number in range(lines)
-    )
+    reported = tuple(topology_chart.ServiceStatusLine(topology_chart.RUNNING, "Valkey") for _number in range(lines))
     return topology_chart.HostCard(
         name, "198.18.0.1", zone, reported, lag_label="" if leads else stream, is_leader=leads
     )

@@ -411,7 +411,7 @@ def test_server_behind_a_balancer_is_shown_and_checked():
         ("node1", "read_only", "node2", True, ""),
         settings={"max_connections": "200", "work_mem": "4MB"},
     )
-    seen = build({**build_results(), "asked": good})
+    seen = build({**build_results(), "routes": good})
     assert build_failed_route(seen) == []
     text = render_screen(terminal.render_status(seen))
     assert "  max_connections 200, work_mem 4MB\n" in text
@@ -428,12 +428,12 @@ def test_server_behind_a_balancer_is_shown_and_checked():
     ],
 )
 def test_route_probe_detects_a_wrong_backend(answer, severity, found):
-    (finding,) = cluster_checks.check_cluster(build({**build_results(), "asked": build_route(answer)}), {})
+    (finding,) = cluster_checks.check_cluster(build({**build_results(), "routes": build_route(answer)}), {})
     assert (finding.rule, finding.severity, finding.found) == ("route_query", severity, found)
 
 
 def test_failed_route_probes_are_reported():
-    assert build_failed_route(build({**build_results(), "asked": build_route(errors=["psycopg2 is missing"])})) == [
+    assert build_failed_route(build({**build_results(), "routes": build_route(errors=["psycopg2 is missing"])})) == [
         ("route_query", "critical", "balancers")
     ]
 

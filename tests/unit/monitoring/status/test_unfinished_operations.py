@@ -67,5 +67,5 @@ def test_unfinished_valkey_restore_is_reported(tmp_path: Path, phase: str, expec
     (tmp_path / "restore/valkey.json").write_text(json.dumps(state))
     (tmp_path / "config.json").write_text(json.dumps({"backup_dir": str(tmp_path)}))
     with mock.patch.object(overview, "build_report", return_value={"findings": []}):
-        answer = queries.QUERIES["backup"]().execute(mock.Mock(), {"config": str(tmp_path / "config.json")})
+        answer = queries.QUERIES["backup"]().execute({"config": str(tmp_path / "config.json")})
     assert [finding["rule"] for finding in answer["findings"]] == expected
