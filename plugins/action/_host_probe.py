@@ -14,6 +14,7 @@ from ..module_utils.errors import OperationError
 from ..plugin_utils import package_source
 from ..plugin_utils.model import boot, inventory, monitoring, operating_system
 from ..plugin_utils.model.cluster import ClusterHost
+from ..plugin_utils.model.services import DATA_PATHS
 from ..plugin_utils.model.variables import PROBE
 from ..plugin_utils.preflight import clock
 from ..plugin_utils.remote_action import RemoteAction
@@ -49,7 +50,7 @@ class ActionModule(RemoteAction):
 
     def _derive_probe_options(self, task_vars):
         """Derive module options from the inventory. The preflight checks report variables that are unusable."""
-        host, options = inventory.load_host(self._loader, task_vars), {}
+        host, options = inventory.load_host(self._loader, task_vars), {"paths": list(DATA_PATHS.values())}
         settings, is_overridden = host.settings, host.settings.variables.is_overridden
         builders = {
             "tls_dir": lambda: settings.cluster_tls_dir,

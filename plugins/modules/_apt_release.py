@@ -34,27 +34,17 @@ EXAMPLES = r"""
 from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils.host.apt.release import rewrite_release_suites
-from ..module_utils.host.apt.source_files import list_source_files
-from ..module_utils.host.files.content import replace_file
+from ..module_utils.host.apt.source_files import list_source_files, write_changed_files
+from ..module_utils.host.files.content import read_text
 
 
 def run(module: AnsibleModule) -> dict[str, object]:
     """Write the files that differ and return the module result. Raises OSError."""
-    diffs, requested, foreign = [], {}, []
-    for path in list_source_files():
-        with open(path, encoding="utf-8") as stream:
-            found = stream.read()
-        moved = rewrite_release_suites(found, path, module.params["former"], module.params["release"])
-        foreign += [f"{path}: {suite}" for suite in moved.foreign]
-        if moved.text != found:
-            requested[path] = moved.text
-            diffs.append({"before": found, "after": moved.text, "before_header": path, "after_header": path})
-    if foreign:
-        return {"changed": False, "foreign": foreign}
-    if not module.check_mode:
-        for path, text in requested.items():
-            replace_file(path, text, mode=0o644)
-    return {"changed": bool(requested), "foreign": [], "diff": diffs}
+    former, release = module.params["former"], module.params["release"]
+    sources = {path: rewrite_release_suites(read_text(path), path, former, release) for path in list_source_files()}
+    if third_party := [f"{path}: {suite}" for path, source in sources.items() for suite in source.foreign]:
+        return {"changed": False, "foreign": third_party}
+    return {"foreign": [], **write_changed_files({path: one.text for path, one in sources.items()}, module.check_mode)}
 
 
 def main() -> None:

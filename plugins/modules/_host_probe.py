@@ -25,33 +25,17 @@ options:
     description: Paths whose file system usage is reported. For a missing path, the nearest existing parent is used.
     type: list
     elements: path
-    default: [/var/lib/etcd, /var/lib/postgresql, /var/lib/valkey, /var/lib/pgbackrest, /var/lib/prometheus]
-  postgresql_root:
-    description: Base directory for PostgreSQL data, with one C(<version>/<name>) subdirectory per cluster.
-    type: path
-    default: /var/lib/postgresql
+    default: []
   postgresql_data_dirs:
     description: Additional PostgreSQL data directories. Their file system usage is also reported.
     type: list
     elements: path
     default: []
-  etcd_root:
-    description: Base directory containing the etcd data directories.
-    type: path
-    default: /var/lib/etcd
   etcd_data_dirs:
     description: Additional etcd data directories. Their file system usage is also reported.
     type: list
     elements: path
     default: []
-  valkey_root:
-    description: Base directory containing one Valkey data directory per instance.
-    type: path
-    default: /var/lib/valkey
-  etc:
-    description: Base directory for service configuration files.
-    type: path
-    default: /etc
   tls_dir:
     description: Directory containing the host's certificates.
     type: path
@@ -125,6 +109,7 @@ from ..module_utils.host.process import run_to_completion
 from ..module_utils.host.tls.ca import compute_fingerprints
 
 _MIB = 1024 * 1024
+ETC, DATA_ROOT = "/etc", "/var/lib"
 HANDSHAKE_SECONDS = 3
 PARALLEL_HANDSHAKES = 64
 
@@ -159,6 +144,11 @@ _NLM_F_REQUEST_DUMP = 0x0301
 def read_text(path):
     """Read a text file. The result is empty if the file is missing or inaccessible."""
     return read_bytes(path).decode("utf-8", "replace")
+
+
+def read_config(name):
+    """Read a text file in /etc, which may be missing."""
+    return read_text(os.path.join(ETC, name))
 
 
 def read_bytes(path):
@@ -287,7 +277,7 @@ def find_conflicting_macs(address, peers, near, interface=""):
     return []
 
 
-def find_resource_conflicts(claims, etc):
+def find_resource_conflicts(claims):
     """Return who else uses the addresses and services that the host claims.
 
     address, vip: the MAC addresses of other machines that answer for them, except peers. vip_accepts: the floating IP accepts connections.
@@ -296,22 +286,22 @@ def find_resource_conflicts(claims, etc):
     """
     if not claims:
         return {}
-    address, vip, config = claims["address"], claims["vip"], read_text(os.path.join(etc, "keepalived/keepalived.conf"))
+    address, vip, config = claims["address"], claims["vip"], read_config("keepalived/keepalived.conf")
     found = {
         "own": sorted({read_text(path).strip() for path in glob.glob("/sys/class/net/*/address")}),
         "keepalived": config.strip() and ("managed" if "/etc/keepalived/vip check" in config else "foreign"),
         "foreign": [
             file
             for file, (line, drop_ins) in IN_USE.items()
-            if not any(os.path.exists(os.path.join(etc, "systemd/system", one)) for one in drop_ins)
-            and re.search(line, read_text(os.path.join(etc, file)), re.MULTILINE)
+            if not any(os.path.exists(os.path.join(ETC, "systemd/system", one)) for one in drop_ins)
+            and re.search(line, read_config(file), re.MULTILINE)
         ],
     }
     # A load balancer that was just deleted from the inventory is still a peer. Those of a copied and renumbered host are not.
     listed = re.search(rf"unicast_src_ip {re.escape(address)}\s+unicast_peer {{([^}}]*)", config)
     former = re.findall(r"^\s*([0-9a-fA-F]*[.:][0-9a-fA-F.:]+)", listed[1], re.MULTILINE) if listed else []
     try:
-        if read_text(os.path.join(etc, "holdfast/address")).strip() != address:
+        if read_config("holdfast/address").strip() != address:
             found["address"] = find_conflicting_macs(address, [], address)
         if vip:
             found["vip"] = find_conflicting_macs(vip, [*claims["peers"], *former], address, claims["interface"])
@@ -381,10 +371,10 @@ def find_missing_locales(wanted):
     return missing
 
 
-def inspect_etcd_dirs(root, more, etc):
+def inspect_etcd_dirs(root, more):
     """Describe the subdirectories of `root`, the directories in `more`, and etcd's configured data directory."""
-    settings = facts.parse_environment_file(read_text(os.path.join(etc, "default/etcd")))
-    settings.update(facts.parse_environment_file(read_text(os.path.join(etc, "default/etcd-bootstrap"))))
+    settings = facts.parse_environment_file(read_config("default/etcd"))
+    settings.update(facts.parse_environment_file(read_config("default/etcd-bootstrap")))
     # Fall back to the default in Debian's unit file.
     configured = settings.get("ETCD_DATA_DIR") or os.path.join(root, "default")
     return [
@@ -398,9 +388,9 @@ def inspect_etcd_dirs(root, more, etc):
     ]
 
 
-def inspect_valkey_dirs(root, etc):
+def inspect_valkey_dirs(root):
     """Describe the subdirectories of `root` and the instances configured to use them."""
-    directory = os.path.join(etc, "valkey")
+    directory = os.path.join(ETC, "valkey")
     owners = {}
     for name in list_directory(directory):
         if name.endswith(".conf"):
@@ -419,9 +409,9 @@ def inspect_valkey_dirs(root, etc):
     ]
 
 
-def read_patroni_settings(etc):
+def read_patroni_settings():
     """Return the Patroni settings and the resolved path of the data directory."""
-    settings = facts.parse_patroni_config(read_text(os.path.join(etc, "patroni/config.yml")))
+    settings = facts.parse_patroni_config(read_config("patroni/config.yml"))
     return {**settings, "real_dir": os.path.realpath(settings["data_dir"]) if settings["data_dir"] else ""}
 
 
@@ -438,7 +428,7 @@ def find_user_id(name):
         return None
 
 
-def inspect_managed_resources(etc, tls_dir, watchdog_device):
+def inspect_managed_resources(tls_dir, watchdog_device):
     """Return the state of the resources managed by the roles, which use it to skip unnecessary tasks.
 
     files: those that show that the host and monitoring roles have run. closed_ports: the internal ports stay closed without host_firewall.
@@ -446,7 +436,7 @@ def inspect_managed_resources(etc, tls_dir, watchdog_device):
     key, policy = os.path.join(tls_dir, "pgbouncer.pem"), read_text("/usr/sbin/policy-rc.d")
     owner = os.stat(key).st_uid if os.path.exists(key) else -1
     status = read_text("/var/lib/dpkg/status")
-    rules = read_text(os.path.join(etc, "holdfast/firewall.nft"))
+    rules = read_config("holdfast/firewall.nft")
     packages = facts.parse_installed_packages(status)
     return {
         "packages": list(packages),
@@ -454,7 +444,7 @@ def inspect_managed_resources(etc, tls_dir, watchdog_device):
         "package_source": read_text(PACKAGE_SOURCE),
         "dpkg_interrupted": facts.is_dpkg_interrupted(status, list_directory("/var/lib/dpkg/updates")),
         "users": [name for name in ("pgbouncer", "holdfast-backup") if find_user_id(name) is not None],
-        "files": sorted(path for pattern in MARKERS for path in glob.glob(os.path.join(etc, pattern))),
+        "files": sorted(path for pattern in MARKERS for path in glob.glob(os.path.join(ETC, pattern))),
         "pgbouncer_user": next((name for name in ("postgres", "pgbouncer") if find_user_id(name) == owner), ""),
         "closed_ports": "policy accept" in rules or "stay closed without host_firewall" in rules,
         # The unit stays active if someone changes the rules in the kernel.
@@ -463,20 +453,18 @@ def inspect_managed_resources(etc, tls_dir, watchdog_device):
         and run_to_completion([COMPARE_RULES]).returncode != 0,
         "foreign_policy": bool(policy) and not OWN_POLICY.match(policy),
         "watchdog": watchdog.inspect_device(watchdog_device),
-        "tuning": json.loads(read_text(os.path.join(etc, "holdfast/tuning.json")) or "{}"),
+        "tuning": json.loads(read_config("holdfast/tuning.json") or "{}"),
     }
 
 
 def gather_facts(parameters):
     """Gather all facts except the clock readings."""
-    configured = read_patroni_settings(parameters["etc"])
+    configured = read_patroni_settings()
     data_dirs = [*parameters["postgresql_data_dirs"], *filter(None, [configured["data_dir"]])]
     measured = [*parameters["paths"], *data_dirs, *parameters["etcd_data_dirs"]]
     # A major version or an instance may be on a separate file system.
     measured += [
-        path
-        for engine in ("postgresql", "etcd", "valkey")
-        for path in list_subdirectories(parameters[f"{engine}_root"])
+        path for name in ("postgresql", "etcd", "valkey") for path in list_subdirectories(f"{DATA_ROOT}/{name}")
     ]
     return {
         "os": facts.parse_os_release(read_text("/etc/os-release")),
@@ -484,30 +472,26 @@ def gather_facts(parameters):
         "python": platform.python_version(),
         "memory_mib": facts.parse_memory_mib(read_text("/proc/meminfo"), read_cgroup_memory_limit()),
         "memory_total_mib": facts.parse_memory_mib(read_text("/proc/meminfo"), ""),
-        "cpus": len(os.sched_getaffinity(0)),
         "cpus_total": os.cpu_count(),
-        "managed": inspect_managed_resources(parameters["etc"], parameters["tls_dir"], parameters["watchdog_device"]),
+        "managed": inspect_managed_resources(parameters["tls_dir"], parameters["watchdog_device"]),
         "systemd": read_text("/proc/1/comm").strip() == "systemd",
         "container": detect_container(),
         "interfaces": list_interfaces(),
         "listeners": list_listening_sockets(),
         "filesystems": [measure_disk_space(path) for path in dict.fromkeys(measured)],
-        "postgresql_dirs": inspect_postgresql_dirs(parameters["postgresql_root"], data_dirs),
-        "etcd_dirs": inspect_etcd_dirs(parameters["etcd_root"], parameters["etcd_data_dirs"], parameters["etc"]),
-        "valkey_dirs": inspect_valkey_dirs(parameters["valkey_root"], parameters["etc"]),
+        "postgresql_dirs": inspect_postgresql_dirs(f"{DATA_ROOT}/postgresql", data_dirs),
+        "etcd_dirs": inspect_etcd_dirs(f"{DATA_ROOT}/etcd", parameters["etcd_data_dirs"]),
+        "valkey_dirs": inspect_valkey_dirs(f"{DATA_ROOT}/valkey"),
         "patroni": configured,
         "missing_locales": find_missing_locales(facts.list_initdb_locales(parameters["initdb"])),
         "authorities": compute_fingerprints(read_text(os.path.join(parameters["tls_dir"], "ca.crt"))),
-        "secrets": read_text(os.path.join(parameters["etc"], "holdfast/secrets")).split(),
-        "recovery": json.loads(read_text(os.path.join(parameters["etc"], "holdfast/recovery.json")) or "{}"),
+        "secrets": read_config("holdfast/secrets").split(),
+        "recovery": json.loads(read_config("holdfast/recovery.json") or "{}"),
         "address": facts.parse_saved_host_address(
-            read_text(os.path.join(parameters["etc"], "holdfast/address")),
-            read_text(os.path.join(parameters["etc"], "default/etcd-bootstrap")),
+            read_config("holdfast/address"), read_config("default/etcd-bootstrap")
         ),
         "unreached": find_unreachable_targets(parameters["targets"]),
-        "postgresql_version": facts.parse_saved_postgresql_major(
-            read_text(os.path.join(parameters["etc"], "holdfast/cluster.fact"))
-        ),
+        "postgresql_version": facts.parse_saved_postgresql_major(read_config("holdfast/cluster.fact")),
     }
 
 
@@ -526,23 +510,9 @@ def main():
     wall, started = time.time(), time.monotonic()
     module = AnsibleModule(
         argument_spec={
-            "paths": {
-                "type": "list",
-                "elements": "path",
-                "default": [
-                    "/var/lib/etcd",
-                    "/var/lib/postgresql",
-                    "/var/lib/valkey",
-                    "/var/lib/pgbackrest",
-                    "/var/lib/prometheus",
-                ],
-            },
-            "postgresql_root": {"type": "path", "default": "/var/lib/postgresql"},
+            "paths": {"type": "list", "elements": "path", "default": []},
             "postgresql_data_dirs": {"type": "list", "elements": "path", "default": []},
-            "etcd_root": {"type": "path", "default": "/var/lib/etcd"},
             "etcd_data_dirs": {"type": "list", "elements": "path", "default": []},
-            "valkey_root": {"type": "path", "default": "/var/lib/valkey"},
-            "etc": {"type": "path", "default": "/etc"},
             "tls_dir": {"type": "path", "default": "/etc/ssl/holdfast"},
             "watchdog_device": {"type": "path", "default": watchdog.DEFAULT_DEVICE},
             "initdb": {"type": "raw", "default": []},
@@ -559,7 +529,7 @@ def main():
     try:
         # Waiting for answers from the network takes longer than everything else.
         with ThreadPoolExecutor(1) as worker:
-            claims = worker.submit(find_resource_conflicts, module.params["claims"], module.params["etc"])
+            claims = worker.submit(find_resource_conflicts, module.params["claims"])
             result = {**gather_facts(module.params), "claims": claims.result()}
     except OSError as error:
         module.fail_json(msg=f"Cannot inspect the host: {error}.")

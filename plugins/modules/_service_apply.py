@@ -155,13 +155,8 @@ def delete_unused_builds(name: str) -> None:
 
 def is_program_outdated(name: str, files: Mapping[str, str], build: InstalledProgram) -> bool:
     """Return whether a program differs from its desired state."""
-    if files:
-        return (
-            not build.exists
-            or bool(build.unused_builds)
-            or bool(find_file_differences(get_install_path(name), files, build))
-        )
-    return build.exists or bool(build.unused_builds) or os.path.islink(get_install_path(name))
+    path = get_install_path(name)
+    return bool(build.unused_builds or (find_file_differences(path, files, build) if files else os.path.islink(path)))
 
 
 def reconcile_programs(module: AnsibleModule) -> dict[str, Any]:
@@ -174,10 +169,8 @@ def reconcile_programs(module: AnsibleModule) -> dict[str, Any]:
     if not module.check_mode:
         for name in changing:
             if programs[name]:
-                if (
-                    find_file_differences(get_install_path(name), programs[name], builds[name])
-                    or not builds[name].exists
-                ):
+                # A build that is missing differs in every file.
+                if find_file_differences(get_install_path(name), programs[name], builds[name]):
                     install_program_build(name, programs[name])
             elif os.path.islink(get_install_path(name)):
                 os.unlink(get_install_path(name))

@@ -157,11 +157,13 @@ bm90IGEgY2VydGlmaWNhdGUgYnV0IGJ5dGVz
 """
 
 
-def test_host_and_controller_read_a_bundle_alike(tmp_path):
+def test_host_and_controller_read_a_bundle_alike(tmp_path, monkeypatch):
+    monkeypatch.setattr(host_probe, "ETC", str(tmp_path))
+    monkeypatch.setattr(host_probe, "DATA_ROOT", str(tmp_path))
     (tmp_path / "ca.crt").write_text("# old\n" + CERTIFICATE + "# new\n" + CERTIFICATE.replace("bm90", "bm91"))
     here = action.read_ca_digests(str(tmp_path / "ca.crt"))
     assert len(here) == 2
-    parameters = {name: str(tmp_path) for name in ("postgresql_root", "etcd_root", "valkey_root", "etc", "tls_dir")}
+    parameters = {"tls_dir": str(tmp_path)}
     parameters |= {"paths": [], "postgresql_data_dirs": [], "etcd_data_dirs": [], "initdb": [], "targets": []}
     parameters["watchdog_device"] = "/none"
     assert host_probe.gather_facts(parameters)["authorities"] == here

@@ -125,16 +125,14 @@ def tree(tmp_path):
 
 
 @pytest.fixture
-def parameters(tree):
+def parameters(tree, monkeypatch):
     """Options that point the module at the tree."""
+    monkeypatch.setattr(host_probe, "ETC", f"{tree}/etc")
+    monkeypatch.setattr(host_probe, "DATA_ROOT", str(tree))
     return {
         "paths": [f"{tree}/postgresql/none/yet", "/"],
-        "postgresql_root": f"{tree}/postgresql",
         "postgresql_data_dirs": [f"{tree}/etcd", f"{tree}/none"],
         "etcd_data_dirs": [f"{tree}/valkey"],
-        "etcd_root": f"{tree}/etcd",
-        "valkey_root": f"{tree}/valkey",
-        "etc": f"{tree}/etc",
         "tls_dir": f"{tree}/etc/ssl/holdfast",
         "initdb": [{"locale": "xx_XX.UTF-8"}],
         "targets": [],
@@ -202,7 +200,7 @@ def test_data_directories_are_classified(tree, parameters):
 def test_local_host_can_be_probed(parameters):
     seen = host_probe.gather_facts(parameters)
     assert seen["memory_mib"] > 0
-    assert seen["cpus"] > 0
+    assert seen["cpus_total"] > 0
     assert seen["python"] == ".".join(map(str, sys.version_info[:3]))
     assert {item["path"] for item in seen["filesystems"]} > {
         path for key in ("paths", "postgresql_data_dirs", "etcd_data_dirs") for path in parameters[key]
@@ -234,9 +232,10 @@ def test_result_is_parsed_into_facts(tree, parameters):
     assert parse_facts({**result, "clock": None}).clock is None
 
 
-def test_default_debian_etcd_directory_counts_as_configured(tmp_path):
+def test_default_debian_etcd_directory_counts_as_configured(tmp_path, monkeypatch):
+    monkeypatch.setattr(host_probe, "ETC", f"{tmp_path}/etc")
     (tmp_path / "etcd/default/member/wal").mkdir(parents=True)
-    (found,) = host_probe.inspect_etcd_dirs(f"{tmp_path}/etcd", [], f"{tmp_path}/etc")
+    (found,) = host_probe.inspect_etcd_dirs(f"{tmp_path}/etcd", [])
     assert (found["populated"], found["configured"], found["owner"]) == (True, True, "")
 
 
@@ -277,9 +276,10 @@ KEEPALIVED = """
 def test_configured_peers_may_hold_the_vip(tmp_path, monkeypatch, address, config, expected):
     (tmp_path / "keepalived").mkdir()
     (tmp_path / "keepalived/keepalived.conf").write_text(config)
+    monkeypatch.setattr(host_probe, "ETC", str(tmp_path))
     monkeypatch.setattr(host_probe, "find_conflicting_macs", lambda _address, allowed, *_more: allowed)
     claims = {"address": address, "vip": "192.0.2.100", "interface": "", "peers": []}
-    found = host_probe.find_resource_conflicts(claims, str(tmp_path))
+    found = host_probe.find_resource_conflicts(claims)
     assert (found["keepalived"], found["vip"]) == expected
 
 
@@ -300,8 +300,9 @@ def test_configuration_of_another_owner_is_detected(tmp_path, monkeypatch, *, fi
     def find_foreign(path, text):
         (tmp_path / path).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / path).write_text(text)
-        return host_probe.find_resource_conflicts({"address": "192.0.2.11", "vip": ""}, str(tmp_path))["foreign"]
+        return host_probe.find_resource_conflicts({"address": "192.0.2.11", "vip": ""})["foreign"]
 
+    monkeypatch.setattr(host_probe, "ETC", str(tmp_path))
     monkeypatch.setattr(host_probe, "find_conflicting_macs", lambda *_arguments: [])
     assert find_foreign(file, packaged) == []
     assert find_foreign(file, packaged + added) == [file]

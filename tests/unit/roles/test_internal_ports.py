@@ -4,9 +4,10 @@
 from __future__ import annotations
 
 from pathlib import Path
+from unittest import mock
 
 import pytest
-from ansible_collections.holdfast.persistence.plugins.modules._host_probe import inspect_managed_resources
+from ansible_collections.holdfast.persistence.plugins.modules import _host_probe
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.facts import HostFacts
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.operating_system import MARKERS
 from support.plans import plan, render
@@ -44,7 +45,8 @@ def test_next_run_detects_the_setting_from_the_rules(tmp_path: Path, firewall: b
     (tmp_path / "holdfast").mkdir()
     rules = render("host/firewall.nft", host_firewall=firewall, host_internal_ports=setting)
     (tmp_path / "holdfast/firewall.nft").write_text(rules)
-    assert inspect_managed_resources(str(tmp_path), str(tmp_path), "/none")["closed_ports"] is (setting == "closed")
+    with mock.patch.object(_host_probe, "ETC", str(tmp_path)):
+        assert _host_probe.inspect_managed_resources(str(tmp_path), "/none")["closed_ports"] is (setting == "closed")
 
 
 def test_host_records_an_open_port_of_every_other_host() -> None:

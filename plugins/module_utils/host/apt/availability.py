@@ -6,7 +6,6 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-_NONE = "(none)"
 # Prefixes of errors and warnings. apt-get(8) has no machine-readable output.
 _ERROR_PREFIXES = ("E: ", "W: ", "Err:")
 _UNMET = "The following packages have unmet dependencies:"
@@ -18,19 +17,6 @@ class UnavailablePackage:
 
     package: str
     reason: str = ""
-
-
-def parse_candidate_versions(policy: str) -> dict[str, str]:
-    """Parse `apt-cache policy` output into candidate versions, keyed by package name."""
-    found: dict[str, str] = {}
-    name = ""
-    for line in policy.splitlines():
-        words = line.split()
-        if not line.startswith(" ") and line.endswith(":"):
-            name = line[:-1].partition(":")[0]
-        elif words[:1] == ["Candidate:"] and len(words) > 1:
-            found.setdefault(name, words[1])
-    return {name: version for name, version in found.items() if version != _NONE}
 
 
 def summarize_install_failure(output: str) -> str:

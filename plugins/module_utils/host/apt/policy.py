@@ -45,19 +45,23 @@ class PackagedService:
     unpacked: Mapping[str, float] = field(default_factory=dict)
 
 
-def parse_apt_cache_policy(text: str) -> list[InstalledPackage]:
-    """Parse the installed packages from `apt-cache policy` output, preserving their order."""
-    packages: list[InstalledPackage] = []
-    name, installed = "", ""
+def parse_policy_versions(text: str, field_name: str) -> dict[str, str]:
+    """Return the `Installed` or `Candidate` version of each package that has one in `apt-cache policy` output."""
+    found: dict[str, str] = {}
+    name = ""
     for line in text.splitlines():
         words = line.split()
         if not line.startswith(" ") and line.endswith(":"):
-            name, installed = line[:-1].partition(":")[0], ""
-        elif words[:1] == ["Installed:"]:
-            installed = words[1]
-        elif words[:1] == ["Candidate:"] and installed not in ("", _NONE):
-            packages.append(InstalledPackage(name, installed, "" if words[1] == _NONE else words[1]))
-    return packages
+            name = line[:-1].partition(":")[0]
+        elif words[:1] == [f"{field_name}:"] and len(words) > 1:
+            found.setdefault(name, words[1])
+    return {name: version for name, version in found.items() if version != _NONE}
+
+
+def parse_apt_cache_policy(text: str) -> list[InstalledPackage]:
+    """Parse the installed packages from `apt-cache policy` output, preserving their order."""
+    installed, candidates = parse_policy_versions(text, "Installed"), parse_policy_versions(text, "Candidate")
+    return [InstalledPackage(name, version, candidates.get(name, "")) for name, version in installed.items()]
 
 
 def describe_upgrades(packages: Iterable[InstalledPackage]) -> list[str]:

@@ -14,6 +14,7 @@ from typing import Any
 
 from ..process import run, run_to_completion
 from . import availability, source_files, versions
+from .policy import parse_policy_versions
 
 LISTS = "/var/lib/apt/lists"
 
@@ -37,8 +38,8 @@ def check_package_availability(
         update_error = availability.find_first_apt_error(f"{updated.stderr}\n{updated.stdout}")
         if source and not _find_package_indexes(directory):
             return {"source_error": " ".join(updated.stderr.split()) or "no package list for this architecture"}
-        offered = availability.parse_candidate_versions(
-            _run_apt(directory, "apt-cache", "policy", *packages, *stack).stdout
+        offered = parse_policy_versions(
+            _run_apt(directory, "apt-cache", "policy", *packages, *stack).stdout, "Candidate"
         )
         # --print-uris downloads and installs nothing. --simulate gives the same answer, but takes three times as long.
         plan = _run_apt(directory, "apt-get", "install", "--print-uris", "--yes", "--no-install-recommends", *packages)

@@ -37,19 +37,6 @@ from .unit_files import (
 SETTLE_SECONDS = 0.5
 GUARD_PAUSE_SECONDS = 1.0
 ENVIRONMENT = {"LC_ALL": "C", "SYSTEMD_COLORS": "0"}
-UNIT_SPEC: dict[str, dict[str, Any]] = {
-    "name": {"type": "str", "required": True},
-    "state": {"type": "str", "choices": ["started", "stopped"], "default": "started"},
-    "enabled": {"type": "bool"},
-    "restart_on": {"type": "list", "elements": "path", "default": []},
-    "reload_on": {"type": "list", "elements": "path", "default": []},
-    "starts": {"type": "list", "elements": "str", "default": []},
-    "restart_by": {"type": "list", "elements": "str", "default": []},
-    "no_block": {"type": "bool", "default": False},
-    "pending": {"type": "list", "elements": "path", "default": []},
-    "guard": {"type": "list", "elements": "str", "default": []},
-    "guard_timeout": {"type": "int", "default": 60},
-}
 
 
 class UnitController:
@@ -129,22 +116,20 @@ def require_unit_exists(desired: DesiredUnit, status: UnitStatus, check_mode: bo
         raise OperationError(f"{desired.name}: the unit was not found", "Install its package or correct the unit name.")
 
 
-def apply_unit_plan(
-    systemd: UnitController, plan: UnitPlan, status: UnitStatus, no_block: bool, restart_by: list[str]
-) -> UnitStatus:
+def apply_unit_plan(systemd: UnitController, desired: DesiredUnit, plan: UnitPlan, status: UnitStatus) -> UnitStatus:
     """Execute the plan and return the resulting status. Raises OperationError if the unit fails to start."""
-    actions = [action for action in plan.actions if not (no_block and action == "wait")]
+    actions = [action for action in plan.actions if not (desired.no_block and action == "wait")]
     if not actions:
         return status
     # Both commands imply a daemon-reload, which is slow (systemctl(1), --no-reload).
     if {"enable", "disable"} & set(actions):
         actions = [action for action in actions if action != "daemon_reload"]
     for action in actions:
-        if action == "restart" and restart_by and status.is_running:
-            systemd.run_takeover_command(restart_by)
+        if action == "restart" and desired.restart_by and status.is_running:
+            systemd.run_takeover_command(list(desired.restart_by))
         else:
-            systemd.run_systemctl_action(action, no_block)
-    started = bool({"start", "restart", "wait"} & set(actions)) and not no_block
+            systemd.run_systemctl_action(action, desired.no_block)
+    started = bool({"start", "restart", "wait"} & set(actions)) and not desired.no_block
     after = systemd.read_status()
     if started and after.unit_type in {"simple", "exec", "idle"}:
         sleep(SETTLE_SECONDS)
@@ -156,8 +141,9 @@ def apply_unit_plan(
     return after
 
 
-def wait_for_health_check(module: AnsibleModule, name: str, guard: list[str], timeout: int) -> None:
-    """Return once the command succeeds. Raises OperationError with its output if it does not within timeout seconds."""
+def wait_for_health_check(module: AnsibleModule, desired: DesiredUnit) -> None:
+    """Return once the unit's guard command succeeds. Raises OperationError with its output after guard_timeout seconds."""
+    name, guard, timeout = desired.name, list(desired.guard), desired.guard_timeout
     for _attempt in poll(timeout, GUARD_PAUSE_SECONDS):
         code, out, err = module.run_command(guard, environ_update={"LC_ALL": "C"})
         if code == 0:
@@ -217,19 +203,11 @@ def reconcile_unit(
 ) -> dict[str, Any]:
     """Reconcile a unit and record the files it has loaded. Raises OperationError and OSError.
 
-    `options` follows UNIT_SPEC, with defaults for omitted keys. Returns `changed`, `actions`, `reasons`, `state`, `diff` and
+    `options` has the fields of DesiredUnit. Returns `changed`, `actions`, `reasons`, `state`, `diff` and
     `is_settled`, which is true if there was nothing to do, to wait for, or to record.
     If the plan has one of the actions in defer, nothing is done and the result has `deferred`. known has statuses that were just read.
     """
-    params = {**{name: option.get("default") for name, option in UNIT_SPEC.items()}, **options}
-    desired = DesiredUnit(
-        name=params["name"],
-        state=params["state"],
-        enabled=params["enabled"],
-        restart_on=tuple(params["restart_on"]),
-        reload_on=tuple(params["reload_on"]),
-        pending=tuple(params["pending"]) if module.check_mode else (),
-    )
+    desired = DesiredUnit(**{**options, "pending": options.get("pending", ()) if module.check_mode else ()})
 
     def get_status(name: str) -> UnitStatus:
         return (known or {}).get(name) or UnitController(module, name).read_status()
@@ -238,7 +216,7 @@ def reconcile_unit(
     before = daemon_reload_if_not_found(systemd, get_status(desired.name), module.check_mode)
     require_unit_exists(desired, before, module.check_mode)
     if needs_daemon_reload(before, desired.name) or any(
-        needs_daemon_reload(get_status(name), name) for name in params["starts"]
+        needs_daemon_reload(get_status(name), name) for name in desired.starts
     ):
         before = replace(before, need_daemon_reload=True)
     files = {path: read_file_fingerprint(path) for path in (*desired.restart_on, *desired.reload_on)}
@@ -252,13 +230,13 @@ def reconcile_unit(
             "is_settled": False,
         }
     if not module.check_mode:
-        if "restart" in plan.actions and params["guard"]:
-            wait_for_health_check(module, desired.name, params["guard"], params["guard_timeout"])
-        after = apply_unit_plan(systemd, plan, before, params["no_block"], params["restart_by"])
-        if not (params["no_block"] and is_start_queued(plan, before, after)):
+        if "restart" in plan.actions and desired.guard:
+            wait_for_health_check(module, desired)
+        after = apply_unit_plan(systemd, desired, plan, before)
+        if not (desired.no_block and is_start_queued(plan, before, after)):
             write_loaded_digests(desired.name, build_loaded_digests(desired, after, files, record))
     is_settled = not plan.actions and record == build_loaded_digests(desired, before, files, record)
-    return {**build_module_result(plan, before, after, takes_over=bool(params["restart_by"])), "is_settled": is_settled}
+    return {**build_module_result(plan, before, after, takes_over=bool(desired.restart_by)), "is_settled": is_settled}
 
 
 def build_module_result(plan: UnitPlan, before: UnitStatus, after: UnitStatus, takes_over: bool) -> dict[str, object]:

@@ -112,14 +112,19 @@ class LoadedFileDigests:
 
 @dataclass(frozen=True)
 class DesiredUnit:
-    """The desired state of a unit. `pending` lists the files that would change (check mode only)."""
+    """An entry of the `units` option of the _service module. `pending` lists the files that would change (check mode only)."""
 
     name: str
     state: str = "started"
     enabled: bool | None = None
-    restart_on: tuple[str, ...] = ()
-    reload_on: tuple[str, ...] = ()
-    pending: tuple[str, ...] = ()
+    restart_on: Sequence[str] = ()
+    reload_on: Sequence[str] = ()
+    pending: Sequence[str] = ()
+    starts: Sequence[str] = ()
+    restart_by: Sequence[str] = ()
+    no_block: bool = False
+    guard: Sequence[str] = ()
+    guard_timeout: int = 60
 
 
 @dataclass(frozen=True)

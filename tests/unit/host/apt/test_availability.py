@@ -7,9 +7,9 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.host.apt.avai
     UnavailablePackage,
     find_first_apt_error,
     list_unavailable_packages,
-    parse_candidate_versions,
     summarize_install_failure,
 )
+from ansible_collections.holdfast.persistence.plugins.module_utils.host.apt.policy import parse_policy_versions
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -37,13 +37,13 @@ E: Unable to correct problems, you have held broken packages.
 
 
 def test_virtual_and_unknown_packages_have_no_candidate() -> None:
-    assert parse_candidate_versions(POLICY) == {"zstd": "1.5.7+dfsg-3"}
+    assert parse_policy_versions(POLICY, "Candidate") == {"zstd": "1.5.7+dfsg-3"}
 
 
 @given(NAMES)
 def test_every_candidate_is_found(known: list[str]) -> None:
     policy = "".join(f"{name}:\n  Installed: (none)\n  Candidate: 1.0-1\n" for name in known)
-    assert parse_candidate_versions(policy) == dict.fromkeys(known, "1.0-1")
+    assert parse_policy_versions(policy, "Candidate") == dict.fromkeys(known, "1.0-1")
 
 
 def test_install_failure_is_summarized() -> None:
