@@ -58,10 +58,8 @@ class ActionModule(RemoteAction):
             reject_unmanaged_files(contents)
         except (OperationError, AnsibleError, OSError, ValueError) as error:
             raise AnsibleActionFail(f"Nothing was written. {error}") from None
-        places = {"postgresql": [], "valkey": []}
-        for application in wanted:
-            for engine, found in list_application_logins(application).items():
-                places[engine] += found
+        logins = [list_application_logins(application) for application in wanted]
+        places = {engine: [one for own in logins for one in own[engine]] for engine in ("postgresql", "valkey")}
         result = self._execute_module(
             module_name="holdfast.persistence.endpoint_check",
             module_args={**places, **{name: arguments[name] for name in ("ca_cert", "client_cert")}},

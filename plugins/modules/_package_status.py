@@ -59,6 +59,7 @@ from ..module_utils.host.apt.policy import (
     parse_boot_time,
     parse_process_start_time,
 )
+from ..module_utils.host.files.content import read_text
 
 DELETED = " (deleted)"
 
@@ -70,19 +71,10 @@ def run_command(module: AnsibleModule, *command: str) -> str:
     return out
 
 
-def read_proc_file(path: str) -> str:
-    """Return the contents of a file, or an empty string if it does not exist."""
-    try:
-        with open(path, encoding="utf-8", errors="replace") as stream:
-            return stream.read()
-    except (FileNotFoundError, ProcessLookupError):
-        return ""
-
-
 def find_main_pid(module: AnsibleModule, unit: str, pid_file: str | None) -> int:
     """Return the service's PID, or 0 if it is not running."""
     if pid_file:
-        lines = read_proc_file(pid_file).split()
+        lines = read_text(pid_file).split()
         return int(lines[0]) if lines and lines[0].isdigit() else 0
     return int(run_command(module, "systemctl", "show", "--property=MainPID", "--value", unit).strip() or 0)
 
@@ -91,10 +83,8 @@ def read_process_info(pid: int) -> RunningProcess | None:
     """Read process details from /proc. Return None if the process is not running."""
     try:
         path = os.readlink(f"/proc/{pid}/exe")
-        stat = read_proc_file(f"/proc/{pid}/stat")
-        started = parse_process_start_time(
-            stat, parse_boot_time(read_proc_file("/proc/stat")), os.sysconf("SC_CLK_TCK")
-        )
+        stat = read_text(f"/proc/{pid}/stat")
+        started = parse_process_start_time(stat, parse_boot_time(read_text("/proc/stat")), os.sysconf("SC_CLK_TCK"))
         place = path.removesuffix(DELETED)
         here = os.stat(f"/proc/{pid}/exe")
     except (FileNotFoundError, ProcessLookupError, ValueError):

@@ -7,11 +7,15 @@ import os
 import pwd
 import shutil
 import subprocess
-from collections.abc import Sequence
-from typing import Any, Protocol
+from collections.abc import Callable, Sequence
+from typing import Any
 
 # Administrative commands are not in every user's PATH.
 ADMIN_PATH = "/usr/local/sbin:/usr/sbin:/sbin"
+
+
+# The type of run(), also with its timeout bound.
+CommandRunner = Callable[..., tuple[int, str]]
 
 
 class ChildProcess(subprocess.Popen):
@@ -50,20 +54,13 @@ def run_to_completion(
     return subprocess.CompletedProcess(command, process.returncode, output, errors)
 
 
-class CommandRunner(Protocol):
-    """A command runner that returns the exit status and stdout, or stderr if the command fails with empty stdout.
-
-    If `check` is true, a nonzero exit status raises an error.
-    """
-
-    def __call__(self, program: str, *arguments: str, data: str | None = None, check: bool = True) -> tuple[int, str]:
-        """Run the command."""
-
-
 def run(
     program: str, *arguments: str, data: str | None = None, check: bool = True, seconds: float | None = None
 ) -> tuple[int, str]:
-    """Implement CommandRunner with an optional timeout in seconds. Raises OSError, subprocess.TimeoutExpired."""
+    """Return a command's exit status and stdout, or stderr if it fails with empty stdout.
+
+    Raises OSError, also for a nonzero exit status if `check` is true, and subprocess.TimeoutExpired after `seconds`.
+    """
     path = shutil.which(program, path=f"{os.environ.get('PATH', os.defpath)}:{ADMIN_PATH}")
     done = run_to_completion([path or program, *arguments], data, seconds)
     if check and done.returncode:

@@ -38,10 +38,8 @@ def build_plan_section(cluster: Cluster, host: ClusterHost) -> Section:
     common: Section = {"connection": build_connection_options(cluster, host)}
     if not host.is_in_group("etcd"):
         return common
-    endpoints, client_url = (
-        cluster.list_member_urls(host, "etcd", "etcd_client"),
-        format_url(host.address, host.ports["etcd_client"]),
-    )
+    endpoints = cluster.list_member_urls(host, "etcd", "etcd_client")
+    client_url = format_url(host.address, host.ports["etcd_client"])
     former = [address for name, address in cluster.former_addresses.items() if name in cluster.list_host_names("etcd")]
     users = secrets.build_variable_ref("etcd_users")
     rotating = [

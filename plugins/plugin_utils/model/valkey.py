@@ -248,12 +248,9 @@ def _deny_sentinel_channel(host: ClusterHost, rules: str) -> str:
 
 
 def _build_system_password_ref(user: str) -> Section:
-    reference = (
-        secrets.build_generated_secret_ref
-        if user in ("respread", "sentinel", "sentinel_check")
-        else secrets.build_password_ref
-    )
-    return reference(f"valkey_{user}")
+    if user in ("respread", "sentinel", "sentinel_check"):
+        return secrets.build_generated_secret_ref(f"valkey_{user}")
+    return secrets.build_password_ref(f"valkey_{user}")
 
 
 def _build_rotation_refs(user: str, secret: str) -> list[Section]:

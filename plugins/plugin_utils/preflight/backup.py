@@ -16,7 +16,7 @@ from ..grammar.definitions import ENDPOINT
 from ..model.cluster import Cluster, ClusterHost
 from ..model.schema import BackupDestination, Document, to_integer
 from ..urls import parse_ip_address
-from .rule import Problem, rule
+from .rule import Problem, host_rule, rule
 
 # Key, value found, values allowed and remedy.
 _EntryError = tuple[str, str, str, str]
@@ -24,26 +24,10 @@ _EntryError = tuple[str, str, str, str]
 _REQUIRED_KEYS = {"s3": ("bucket", "endpoint", "region"), "azure": ("account", "container")}
 
 
-@rule("pgbackrest_repository")
-def check_repositories(cluster: Cluster) -> Iterator[Problem]:
+@host_rule("pgbackrest_repository", groups=["postgresql", "backup"])
+def check_repositories(host: ClusterHost) -> Iterator[Problem]:
     """Reject repositories with duplicate names, missing keys or a retention below 1."""
-    for host in cluster.list_hosts("postgresql", "backup"):
-        yield from _check_destination_entries(
-            host, "pgbackrest_repositories", partial(_check_repository, host, cluster)
-        )
-
-
-def _check_repository(host: ClusterHost, cluster: Cluster, entry: Document) -> Iterator[_EntryError]:
-    yield from _find_repository_errors(entry, cluster)
-    # A wildcard certificate does not cover a bucket name with dots. Before 2.58, pgBackRest also rejects it in a path (src/config/load.c).
-    known = host.facts.component_versions if host.facts else {}
-    is_exempt = entry.get("uri_style") == "path" and versions.is_version_at_least(
-        known.get("pgbackrest", "2.58"), "2.58"
-    )
-    sets_verification = re.search("verify-(tls|ssl)", f"{entry.get('options')} {host.settings.pgbackrest_options}")
-    if entry.get("type") == "s3" and "." in str(entry.get("bucket")) and not (is_exempt or sets_verification):
-        remedy = "Use another bucket, or set uri_style to path with pgBackRest 2.58 or later."
-        yield "bucket", repr(entry["bucket"]), "a name without dots, which pgBackRest rejects", remedy
+    return _check_destination_entries(host, "pgbackrest_repositories", partial(_find_repository_errors, host))
 
 
 def _list_destinations(host: ClusterHost, variable: str) -> list[tuple[str, BackupDestination]]:
@@ -70,7 +54,7 @@ def _find_missing_settings(entry: Document, keys: Sequence[str], condition: str)
     return ((key, "not set", f"a value (required {condition})", f"Set {key}.") for key in keys if not entry.get(key))
 
 
-def _find_repository_errors(entry: Document, cluster: Cluster) -> Iterator[_EntryError]:
+def _find_repository_errors(host: ClusterHost, entry: Document) -> Iterator[_EntryError]:
     """Yield (key, found, allowed, remedy) for each error in a repository entry. Secret values are never included."""
     kind = entry.get("type")
     for key in ("retention_full", "retention_diff"):
@@ -83,7 +67,7 @@ def _find_repository_errors(entry: Document, cluster: Cluster) -> Iterator[_Entr
         for key in secret:
             if not entry.get(key):
                 yield key, "not set", "the object store credentials, preferably stored in Ansible Vault", f"Set {key}."
-    members = cluster.list_host_names("backup")
+    members = host.inventory_groups.get("backup", ())
     if kind == "host" and not members:
         yield (
             "type",
@@ -105,13 +89,20 @@ def _find_repository_errors(entry: Document, cluster: Cluster) -> Iterator[_Entr
             f"a host in the backup group: {', '.join(members) or 'none'}",
             "Correct the host name.",
         )
-    if kind == "disk" and len(cluster.list_hosts("postgresql")) > 1 and entry.get("shared") is not True:
+    if kind == "disk" and len(host.inventory_groups.get("postgresql", ())) > 1 and entry.get("shared") is not True:
         yield (
             "shared",
             "a local disk on each PostgreSQL host, so the new primary would have no backups after a failover",
             "a shared file system (shared: true) mounted on all PostgreSQL hosts, or a different repository type",
             "Use a backup host or an object store, or mount a shared file system and set shared: true.",
         )
+    # A wildcard certificate does not cover a bucket name with dots. Before 2.58, pgBackRest also rejects it in a path (src/config/load.c).
+    version = host.facts.component_versions.get("pgbackrest", "2.58") if host.facts else "2.58"
+    is_exempt = entry.get("uri_style") == "path" and versions.is_version_at_least(version, "2.58")
+    sets_verification = re.search("verify-(tls|ssl)", f"{entry.get('options')} {host.settings.pgbackrest_options}")
+    if kind == "s3" and "." in str(entry.get("bucket")) and not (is_exempt or sets_verification):
+        remedy = "Use another bucket, or set uri_style to path with pgBackRest 2.58 or later."
+        yield "bucket", repr(entry["bucket"]), "a name without dots, which pgBackRest rejects", remedy
 
 
 @rule("pgbackrest_unscheduled")

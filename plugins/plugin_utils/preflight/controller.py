@@ -126,12 +126,9 @@ def is_secret_in_use(name: str, host: ClusterHost, cluster: Cluster) -> bool:
     """Return whether the current inventory still reads a secret from its file."""
     if name in SECRETS:
         # An external Prometheus does not require a host in the monitoring group.
-        groups = set(SECRETS[name]) - (
-            {"monitoring"} if "monitoring_enabled" in host.settings.variables.user_defined_names else set()
-        )
-        return f"cluster_{name}_password" not in host.settings.variables.user_defined_names and all(
-            map(cluster.list_hosts, groups)
-        )
+        defined = host.settings.variables.user_defined_names
+        groups = set(SECRETS[name]) - ({"monitoring"} if "monitoring_enabled" in defined else set())
+        return f"cluster_{name}_password" not in defined and all(map(cluster.list_hosts, groups))
     return any(name in _list_generated_secrets(one) for one in cluster.list_hosts())
 
 

@@ -42,29 +42,25 @@ _HBA_METHODS = frozenset(
 _HBA_TYPES = frozenset(("local", "host", "hostssl", "hostnossl", "hostgssenc", "hostnogssenc"))
 
 
-@rule("database_name")
-def check_database_names(cluster: Cluster) -> Iterator[Problem]:
+@host_rule("database_name", groups=["postgresql", "balancer"])
+def check_database_names(host: ClusterHost) -> Iterator[Problem]:
     """Reject database names that are reserved, or that leave no space for the suffix of a PgBouncer alias."""
-    for host in cluster.list_hosts("postgresql", "balancer"):
-        aliases = _map_pgbouncer_aliases(host) if cluster.list_hosts("balancer") else {}
-        for path, name, alias in _list_database_names(host):
-            long = [one for one, target in aliases.items() if target == name and len(name) <= _LONGEST_NAME < len(one)]
-            if name in _RESERVED_DATABASES and (alias or name == "pgbouncer"):
-                found, remedy = f"which is {_RESERVED_DATABASES[name]}", "Choose a different name."
-            elif long:
-                found = f"whose alias {long[0]} is too long"
-                remedy = (
-                    "Shorten the name, or omit it from pgbouncer_read_only_databases and pgbouncer_session_databases."
-                )
-            else:
-                continue
-            yield Problem(
-                hosts=(host.name,),
-                subject=path,
-                found=f"the name {name!r}, {found}",
-                allowed=f"a name that is not reserved, with aliases of up to {_LONGEST_NAME} characters",
-                remedy=remedy,
-            )
+    aliases = _map_pgbouncer_aliases(host) if host.inventory_groups.get("balancer") else {}
+    for path, name, alias in _list_database_names(host):
+        long = [one for one, target in aliases.items() if target == name and len(name) <= _LONGEST_NAME < len(one)]
+        if name in _RESERVED_DATABASES and (alias or name == "pgbouncer"):
+            found, remedy = f"which is {_RESERVED_DATABASES[name]}", "Choose a different name."
+        elif long:
+            found = f"whose alias {long[0]} is too long"
+            remedy = "Shorten the name, or omit it from pgbouncer_read_only_databases and pgbouncer_session_databases."
+        else:
+            continue
+        yield Problem(
+            subject=path,
+            found=f"the name {name!r}, {found}",
+            allowed=f"a name that is not reserved, with aliases of up to {_LONGEST_NAME} characters",
+            remedy=remedy,
+        )
 
 
 @host_rule("database_shadowed", groups=["postgresql", "balancer"])

@@ -11,11 +11,11 @@ from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ansible.module_utils.errors import UnsupportedError
 
 from ..model import role_specs, type_checks
-from ..model.cluster import Cluster, ClusterHost
+from ..model.cluster import ClusterHost
 from ..model.role_specs import SECRET_NAME, OptionSpec, is_secret_variable
 from ..model.schema import Document, pick_keys
 from ..model.variables import VariableError
-from .rule import Problem, host_rule, rule
+from .rule import Problem, host_rule
 
 SHORTEST_SECRET = 12
 
@@ -74,35 +74,32 @@ def find_similar_name(name: str, known: Iterable[str], cutoff: float = 0.6) -> s
     return ""
 
 
-@rule("internal_variable", "misspelled_variable", "unknown_variable")
-def check_variable_names(cluster: Cluster) -> Iterator[Problem]:
+@host_rule("internal_variable", "misspelled_variable", "unknown_variable", groups=["all"])
+def check_variable_names(host: ClusterHost) -> Iterator[Problem]:
     """Reject unknown variables that have a role prefix, and unknown keys in known variables."""
     options = role_specs.index_options_by_name()
     prefixes = tuple(f"{role}_" for role in role_specs.load_options_by_role())
-    for host in cluster.hosts.values():
-        for name in sorted(host.settings.variables.user_defined_names - set(host.settings.preflight_extra_variables)):
-            if name in options:
-                yield from _check_unknown_keys(host, name, host.settings.inventory_overrides.get(name), options[name])
-            elif name in role_specs.load_role_vars():
-                yield Problem(
-                    rule="internal_variable",
-                    hosts=(host.name,),
-                    subject=name,
-                    found="an internal variable, which has no effect in the inventory",
-                    allowed="no internal variables in the inventory",
-                    remedy="Remove the variable.",
-                )
-            elif name.startswith(prefixes):
-                yield _report_unknown_name(host, name, find_similar_name(name, options), "preflight_extra_variables")
-            else:
-                yield from _check_misspelled_prefix(host, name)
+    for name in sorted(host.settings.variables.user_defined_names - set(host.settings.preflight_extra_variables)):
+        if name in options:
+            yield from _check_unknown_keys(name, host.settings.inventory_overrides.get(name), options[name])
+        elif name in role_specs.load_role_vars():
+            yield Problem(
+                rule="internal_variable",
+                subject=name,
+                found="an internal variable, which has no effect in the inventory",
+                allowed="no internal variables in the inventory",
+                remedy="Remove the variable.",
+            )
+        elif name.startswith(prefixes):
+            yield _report_unknown_name(name, find_similar_name(name, options), "preflight_extra_variables")
+        else:
+            yield from _check_misspelled_prefix(name)
 
 
-def _report_unknown_name(host: ClusterHost, name: str, similar: str, escape: str = "") -> Problem:
+def _report_unknown_name(name: str, similar: str, escape: str = "") -> Problem:
     alternative = f", or list it in {escape} if it is a custom variable." if escape else "."
     return Problem(
         rule="unknown_variable",
-        hosts=(host.name,),
         subject=name,
         found="an unknown name",
         allowed=f"a documented role variable{f' (closest match: {similar})' if similar else ''}",
@@ -110,7 +107,7 @@ def _report_unknown_name(host: ClusterHost, name: str, similar: str, escape: str
     )
 
 
-def _check_misspelled_prefix(host: ClusterHost, name: str) -> Iterator[Problem]:
+def _check_misspelled_prefix(name: str) -> Iterator[Problem]:
     """Warn about a name that differs from a role variable by only a letter or two, including in the prefix."""
     if "_" not in name or name.startswith(("ansible_", "_")):
         return
@@ -118,7 +115,6 @@ def _check_misspelled_prefix(host: ClusterHost, name: str) -> Iterator[Problem]:
     if similar:
         yield Problem(
             rule="misspelled_variable",
-            hosts=(host.name,),
             subject=name,
             found=f"a possible misspelling of {similar}",
             allowed="a role variable, or a custom variable with a clearly different name",
@@ -127,16 +123,16 @@ def _check_misspelled_prefix(host: ClusterHost, name: str) -> Iterator[Problem]:
         )
 
 
-def _check_unknown_keys(host: ClusterHost, path: str, value: object, option: OptionSpec) -> Iterator[Problem]:
+def _check_unknown_keys(path: str, value: object, option: OptionSpec) -> Iterator[Problem]:
     known = option.get("options")
     if not known:
         return
     for place, item in _list_nested_mappings(path, value):
         for key, inner in item.items():
             if key in known:
-                yield from _check_unknown_keys(host, f"{place}.{key}", inner, known[key])
+                yield from _check_unknown_keys(f"{place}.{key}", inner, known[key])
             else:
-                yield _report_unknown_name(host, f"{place}.{key}", find_similar_name(str(key), known))
+                yield _report_unknown_name(f"{place}.{key}", find_similar_name(str(key), known))
 
 
 def _list_nested_mappings(path: str, value: object) -> Iterator[tuple[str, Document]]:
@@ -149,19 +145,18 @@ def _list_nested_mappings(path: str, value: object) -> Iterator[tuple[str, Docum
                 yield f"{path}[{index}]", item
 
 
-@rule("bad_value")
-def check_variable_values(cluster: Cluster) -> Iterator[Problem]:
+@host_rule("bad_value", groups=["all"])
+def check_variable_values(host: ClusterHost) -> Iterator[Problem]:
     """Reject values that would otherwise fail role argument validation after hosts have already been changed."""
-    for host in cluster.hosts.values():
-        for name, given in host.settings.inventory_overrides.items():
-            option = role_specs.index_options_by_name()[name]
-            wrong = find_spec_violations(name, given, option)
-            for place, found, allowed in wrong:
-                yield Problem(place, found, allowed, f"Correct {name}.", (host.name,))
-            if not wrong:
-                # Strings pass the validation as numbers or booleans, but the role would receive them unconverted.
-                for one in type_checks.find_mismatches(name, given, option, secret=is_secret_variable(option)):
-                    yield Problem(one.place, one.found, one.expected, one.remedy, (host.name,))
+    for name, given in host.settings.inventory_overrides.items():
+        option = role_specs.index_options_by_name()[name]
+        wrong = find_spec_violations(name, given, option)
+        for place, found, allowed in wrong:
+            yield Problem(place, found, allowed, f"Correct {name}.")
+        if not wrong:
+            # Strings pass the validation as numbers or booleans, but the role would receive them unconverted.
+            for one in type_checks.find_mismatches(name, given, option, secret=is_secret_variable(option)):
+                yield Problem(one.place, one.found, one.expected, one.remedy)
 
 
 def find_spec_violations(name: str, value: object, option: OptionSpec) -> list[tuple[str, str, str]]:
@@ -273,18 +268,16 @@ def find_secret_weakness(value: object, names: list[str], may_be_empty: bool = F
     return ""
 
 
-@rule("template_error")
-def check_templates_render(cluster: Cluster) -> Iterator[Problem]:
+@host_rule("template_error", groups=["all"])
+def check_templates_render(host: ClusterHost) -> Iterator[Problem]:
     """Reject variables that cannot be evaluated."""
-    for host in cluster.hosts.values():
-        for name in sorted(host.settings.variables.user_defined_names & role_specs.index_options_by_name().keys()):
-            try:
-                host.settings.evaluate_variable(name)
-            except VariableError as error:
-                yield Problem(
-                    hosts=(host.name,),
-                    subject=name,
-                    found=error.reason,
-                    allowed="a value, or a template that can be evaluated",
-                    remedy=f"Correct {name} in the inventory.",
-                )
+    for name in sorted(host.settings.variables.user_defined_names & role_specs.index_options_by_name().keys()):
+        try:
+            host.settings.evaluate_variable(name)
+        except VariableError as error:
+            yield Problem(
+                subject=name,
+                found=error.reason,
+                allowed="a value, or a template that can be evaluated",
+                remedy=f"Correct {name} in the inventory.",
+            )

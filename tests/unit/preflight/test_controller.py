@@ -168,7 +168,7 @@ def test_host_and_controller_read_a_bundle_alike(tmp_path, monkeypatch):
     parameters["watchdog_device"] = "/none"
     assert host_probe.gather_facts(parameters)["authorities"] == here
     assert host_probe.gather_facts({**parameters, "tls_dir": "/none"})["authorities"] == []
-    assert action.read_ca_digests(str(tmp_path / "none")) == frozenset()
+    assert action.read_ca_digests(str(tmp_path / "none")) == []
 
 
 def test_names_in_the_secrets_directory(tmp_path):

@@ -94,12 +94,10 @@ def compare_installed_program(
             name, "current" if version == wanted else "outdated", version, wanted, f"version {version}"
         )
     digests = {relative: _compute_digest(content.encode()) for relative, content in requested.items()}
-    build = InstalledProgram(
-        files={
-            each: ActualFileState("file", digest.encode(), *more) for each, (digest, *more) in summary["files"].items()
-        }
-    )
-    differing = find_file_differences(path, digests, build)
+    files = {
+        each: ActualFileState("file", digest.encode(), *more) for each, (digest, *more) in summary["files"].items()
+    }
+    differing = find_file_differences(path, digests, InstalledProgram(files=files))
     named = ", ".join(f"{relative} {' and '.join(reasons)}" for relative, reasons in differing.items())
     return ProgramStatus(name, "altered", version, wanted, f"{path}: {named}")
 

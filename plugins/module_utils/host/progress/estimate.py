@@ -92,15 +92,9 @@ def progress_to_dict(work: OperationProgress) -> dict[str, Any]:
 
 def progress_from_dict(data: Mapping[str, Any]) -> OperationProgress:
     """Deserialize a to_dict result or a progress file, ignoring unknown keys. Raises KeyError, TypeError, ValueError."""
+    numbers: dict[str, Any] = {key: float(data.get(key, 0)) for key in ("seconds", "quiet", "done", "total", "first")}
     return OperationProgress(
-        operation=str(data["operation"]),
-        seconds=float(data.get("seconds", 0)),
-        quiet=float(data.get("quiet", 0)),
-        done=float(data.get("done", 0)),
-        total=float(data.get("total", 0)),
-        unit=str(data.get("unit", "")),
-        first=float(data.get("first", 0)),
-        note=str(data.get("note", "")),
+        str(data["operation"]), unit=str(data.get("unit", "")), note=str(data.get("note", "")), **numbers
     )
 
 

@@ -8,7 +8,7 @@ import hashlib
 import os
 from dataclasses import replace
 
-from ..files.content import replace_file
+from ..files.content import read_text, replace_file
 from .unit import SEARCH_PATH, FileFingerprint, LoadedFileDigests, UnitStatus, has_unloaded_files, list_unit_file_names
 
 RECORDS = "/run/holdfast/units"
@@ -57,11 +57,7 @@ def get_loaded_digests_path(name: str) -> str:
 
 def read_loaded_digests(name: str) -> LoadedFileDigests | None:
     """Return a unit's record, or None if it is missing or invalid."""
-    try:
-        with open(get_loaded_digests_path(name), encoding="utf-8") as stream:
-            return LoadedFileDigests.from_json(stream.read())
-    except FileNotFoundError:
-        return None
+    return LoadedFileDigests.from_json(read_text(get_loaded_digests_path(name)))
 
 
 def write_loaded_digests(name: str, record: LoadedFileDigests | None) -> None:

@@ -9,6 +9,7 @@ import time
 from collections.abc import Sequence
 from pathlib import Path
 
+from ...host.files.content import read_text
 from ...host.process import CommandRunner
 from ...host.tls.ca import compute_fingerprints
 from .host_parsers import count_days_until_expiry, parse_ip_addresses, parse_systemd_units, split_certificates
@@ -83,7 +84,4 @@ def is_firewall_unloaded(run: CommandRunner) -> bool:
 
 def read_ca_digests(path: str) -> list[str]:
     """Return the digests of the CA certificates in a file, or an empty list if the file is missing."""
-    if not os.path.exists(path):
-        return []
-    with open(path, encoding="utf-8") as stream:
-        return compute_fingerprints(stream.read())
+    return compute_fingerprints(read_text(path))
