@@ -14,9 +14,6 @@ author: The holdfast.persistence authors (@holdfast)
 description:
   - Looks up the APT repository for O(release) in C(/etc/apt/sources.list) and C(/etc/apt/sources.list.d), then adds an entry for O(suite)
     that uses the same mirror and signing key.
-  - No source is added if the suite is already configured.
-  - Debian backports have a low priority and are used only for packages that are unavailable elsewhere. For any other suite, you must list
-    the packages to pin in O(packages). Otherwise, APT would upgrade all packages from that suite.
 options:
   release:
     description: Release codename, for example V(bookworm).
@@ -29,7 +26,7 @@ options:
   packages:
     description:
       - Packages to pin to the suite. Other packages are installed from it only if they are required and unavailable elsewhere.
-      - Required unless O(suite) is the backports suite of O(release).
+      - Required except for backports, which have a low priority. Otherwise, APT would upgrade all packages from the suite.
     type: list
     elements: str
     default: []

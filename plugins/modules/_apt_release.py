@@ -13,8 +13,6 @@ short_description: Switch package sources to another Debian release
 author: The holdfast.persistence authors (@holdfast)
 description:
   - Replaces the current release codename with the target codename in C(/etc/apt/sources.list) and C(/etc/apt/sources.list.d).
-  - Mirrors, components, keys and disabled sources are left unchanged.
-  - Does not update the package lists or upgrade any packages.
   - Changes nothing if third-party sources still use the current release, and returns them in C(foreign).
 options:
   former:

@@ -17,8 +17,6 @@ short_description: Gather the host facts needed for a deployment
 author: The holdfast.persistence authors (@holdfast)
 description:
   - Works on an unconfigured host and makes no changes.
-  - The action plugin also estimates the clock offset between the host and the controller, and returns its lower and upper bounds in
-    C(clock).
   - Requires root privileges to identify listening processes and read data directories.
 options:
   paths:

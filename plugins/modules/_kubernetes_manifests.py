@@ -13,8 +13,6 @@ short_description: Generate Kubernetes manifests from an inventory
 author: The holdfast.persistence authors (@holdfast)
 description:
   - Generates a CloudNativePG Cluster, a Valkey StatefulSet and their Secrets from the inventory.
-  - This action plugin runs on the controller and does not connect to the hosts or to Kubernetes.
-  - Fails without writing any files if the configuration is incompatible with CloudNativePG or Kubernetes.
 options:
   options:
     description: Dictionary of C(kubernetes.yml) playbook options.

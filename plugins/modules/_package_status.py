@@ -13,8 +13,6 @@ short_description: Report available package upgrades and services that need a re
 author: The holdfast.persistence authors (@holdfast)
 description:
   - Compares the installed versions with the candidates in the host's APT package lists.
-  - A service needs a restart if its executable was replaced after the service started. A service written in an interpreted language needs a
-    restart if its packages were installed or upgraded after it started.
 options:
   programs:
     description: Services to inspect.

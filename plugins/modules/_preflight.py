@@ -14,9 +14,6 @@ author: The holdfast.persistence authors (@holdfast)
 description:
   - Evaluates all rules against the inventory groups, the relevant variables and each host's M(holdfast.persistence._host_probe) result.
   - The result of M(holdfast.persistence._host_probe) must be registered as C(cluster_probe).
-  - Reports all problems in a single failure message. Each problem includes its location, the actual and expected values, and a remedy.
-  - This action plugin runs on the controller and makes no changes. Run it once per play.
-  - Variables that are not set use the role defaults.
 options:
   skip_rules:
     description: Names of rules whose failures are ignored.

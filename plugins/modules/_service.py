@@ -14,9 +14,6 @@ author: The holdfast.persistence authors (@holdfast)
 description:
   - First removes unwanted units and paths, then installs helper programs and writes files, and finally brings the units to the requested
     state. All steps run in a single module invocation.
-  - Unlike a handler, this module does not lose a pending restart when a run is interrupted. It uses C(/run/holdfast/units) to track which
-    file versions each unit has loaded, so the next run can perform the restart. If no record exists, a file is considered loaded if it has
-    not changed since the unit started.
   - Entries in O(files), O(units) and O(programs) can be nested lists. An entry is skipped if its C(only_if) key is false.
   - A helper program is stored in C(roles/ROLE/files/NAME.py) and defines a C(main) function. It is installed in
     C(/usr/local/lib/holdfast/programs/NAME) along with the code it imports. The module looks for C(NAME.path), C(NAME.timer) and
