@@ -47,7 +47,7 @@ class ActionModule(RemoteAction):
         try:
             builder = EndpointBuilder(load_cluster(self._loader, task_vars))
             arguments["dest"] = os.path.abspath(arguments["dest"] or os.path.join(builder.secrets_dir, "endpoints"))
-            wanted = builder.build_app_endpoints(arguments)
+            wanted = builder.build_applications(arguments)
             contents = {
                 os.path.join(arguments["dest"], application.name): {
                     **{name: text.encode() for name, text in client_config.render_client_files(application).items()},
@@ -95,7 +95,7 @@ class EndpointBuilder:
         self._settings.declared_objects.reject_conflicts()
         self.secrets_dir = self._settings.cluster_secrets_dir
 
-    def build_app_endpoints(self, arguments):
+    def build_applications(self, arguments):
         """Return the requested applications. Raises OperationError for an unknown name."""
         found = {entry["name"]: entry for entry in self._settings.cluster_applications}
         # A consumer has its own directory, because its user can read the changes of the whole database.
@@ -117,17 +117,17 @@ class EndpointBuilder:
                     f"Choose from {', '.join(found)}." + (f" Did you mean {near[0]}?" if near else ""),
                 )
         requested = arguments["names"] or list(found)
-        return [self._build_app_endpoint(found[name], arguments) for name in requested]
+        return [self._build_application(found[name], arguments) for name in requested]
 
-    def _build_app_endpoint(self, entry, arguments):
+    def _build_application(self, entry, arguments):
         name = entry["name"]
         place = arguments["path"].replace("NAME", name) or os.path.join(arguments["dest"], name)
         return Application(
             name=name,
             language=entry.get("language") or "",
             directory=place.rstrip("/"),
-            postgresql=self._build_postgresql_endpoint(entry) if entry.get("databases") else None,
-            valkey=self._build_valkey_endpoint(name) if entry.get("valkey") else None,
+            postgresql=self._build_postgresql_login(entry) if entry.get("databases") else None,
+            valkey=self._build_valkey_login(name) if entry.get("valkey") else None,
             actors=self._build_akka_actor_system(name),
             stream=entry.get("stream"),
         )
@@ -142,7 +142,7 @@ class EndpointBuilder:
         vip = self._settings.cluster_vip
         return (vip,) if vip else tuple(self._settings.cluster_addresses[host] for host in balancers)
 
-    def _build_postgresql_endpoint(self, entry):
+    def _build_postgresql_login(self, entry):
         name = entry["name"]
         stores = [store for store in self._settings.patroni_event_stores if store["name"] == name]
         # PgBouncer rejects users with the REPLICATION attribute.
@@ -157,7 +157,7 @@ class EndpointBuilder:
             daemon={store["database"]: get_marten_daemon_pool(store) for store in stores},
         )
 
-    def _build_valkey_endpoint(self, name):
+    def _build_valkey_login(self, name):
         nodes = [(node["address"], node["port"]) for node in self._cluster.list_valkey_nodes()]
         sentinels = []
         if self._host.has_valkey_replication:

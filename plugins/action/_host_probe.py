@@ -63,13 +63,13 @@ class ActionModule(RemoteAction):
         if host.is_in_group("monitoring"):
             builders["targets"] = lambda: self._list_scrape_targets(task_vars)
         if self._task.args.get("check_addresses"):
-            builders["claims"] = lambda: self._build_address_claims(host, task_vars)
+            builders["claims"] = lambda: self._build_conflict_check_options(host, task_vars)
         for option, build in builders.items():
             with contextlib.suppress(OperationError, LookupError, ValueError):
                 options[option] = build()
         return options
 
-    def _build_address_claims(self, host: ClusterHost, task_vars):
+    def _build_conflict_check_options(self, host: ClusterHost, task_vars):
         """Return the `claims` option. Raises ValueError for an invalid address."""
         settings, groups = host.settings, host.inventory_groups
         others = (name for name in groups.get("balancer", ()) if name != host.name)

@@ -190,7 +190,7 @@ def find_type_errors(given, roles):
             if "{{" not in str(value):
                 option = declared[name]
                 yield from map(
-                    str, type_checks.find_mismatches(name, value, option, secret=role_specs.is_secret_variable(option))
+                    str, type_checks.find_type_errors(name, value, option, secret=role_specs.is_secret_variable(option))
                 )
 
 
@@ -202,7 +202,7 @@ def find_syntax_errors(prefixes, loader, task_vars):
         with contextlib.suppress(OperationError):
             # The action converts this variable, so it may also be a string.
             if "invalid_text" not in str(settings.evaluate_variable("preflight_skip_rules")):
-                for violation in text.find_unsafe_variable_text(settings, prefixes):
+                for violation in text.find_variable_syntax_errors(settings, prefixes):
                     found.setdefault(violation, []).append(host)
     return [f"{violation} [invalid_text on {', '.join(where)}]" for violation, where in found.items()]
 

@@ -50,7 +50,7 @@ class ActionModule(Normal):
 
         def publish():
             while not finished.wait(next_report.remaining):
-                next_report.renew()
+                next_report.restart()
                 for line in copy_action(self)._query_progress(task_vars) or [
                     f"running for {format_duration(next_report.elapsed)}"
                 ]:

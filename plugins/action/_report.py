@@ -132,7 +132,7 @@ def compare_agent_versions(answer):
     """Compare the agents installed on a host with the versions that this controller would install."""
     found = [
         asdict(
-            installation.compare_installed_program(name, get_install_path(name), bundle.build_bundle(name), installed)
+            installation.compare_installed_helper(name, get_install_path(name), bundle.build_bundle(name), installed)
         )
         for name, installed in answer.get("result", {}).items()
     ]

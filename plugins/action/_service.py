@@ -41,7 +41,7 @@ class ActionModule(ServiceDeployAction):
         try:
             for program in flatten_enabled_entries(options["programs"]):
                 present = program.get("state", "present") == "present"
-                add_agent_arguments(
+                add_helper_arguments(
                     arguments, SecretResolver(self._loader, task_vars).resolve_refs(program) if present else program
                 )
         except OperationError as error:
@@ -79,7 +79,7 @@ def flatten_enabled_entries(listed):
     return [{key: entry[key] for key in entry if key != "only_if"} for entry in flat if entry.get("only_if", True)]
 
 
-def add_agent_arguments(arguments, program):
+def add_helper_arguments(arguments, program):
     """Add an agent's code, files and units to the _service_apply arguments. Raises OperationError."""
     name, command, units = program["name"], program.get("command"), bundle.read_unit_files(program["name"])
     files = [*program.get("files", ()), *({"path": f"{UNITS}/{unit}", "content": text} for unit, text in units.items())]

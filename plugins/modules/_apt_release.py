@@ -40,7 +40,7 @@ def run(module: AnsibleModule) -> dict[str, object]:
     """Write the files that differ and return the module result. Raises OSError."""
     former, release = module.params["former"], module.params["release"]
     sources = {path: rewrite_release_suites(read_text(path), path, former, release) for path in list_source_files()}
-    if third_party := [f"{path}: {suite}" for path, source in sources.items() for suite in source.foreign]:
+    if third_party := [f"{path}: {suite}" for path, source in sources.items() for suite in source.third_party_suites]:
         return {"changed": False, "foreign": third_party}
     return {"foreign": [], **write_changed_files({path: one.text for path, one in sources.items()}, module.check_mode)}
 

@@ -242,7 +242,7 @@ def list_listening_sockets():
     return found
 
 
-def try_connect(target):
+def find_connection_error(target):
     """Return the connection error for a port, if any. A refused connection is expected before deployment and is ignored."""
     try:
         socket.create_connection((target["address"], target["port"]), HANDSHAKE_SECONDS).close()
@@ -256,7 +256,7 @@ def try_connect(target):
 def find_unreachable_targets(targets):
     """Return the unreachable targets, each with a reason."""
     with ThreadPoolExecutor(PARALLEL_HANDSHAKES) as workers:
-        reasons = workers.map(try_connect, targets)
+        reasons = workers.map(find_connection_error, targets)
     return [{**target, "reason": reason} for target, reason in zip(targets, reasons, strict=True) if reason]
 
 
@@ -450,7 +450,7 @@ def inspect_managed_resources(tls_dir, watchdog_device):
         and os.path.exists(COMPARE_RULES)
         and run_to_completion([COMPARE_RULES]).returncode != 0,
         "foreign_policy": bool(policy) and not OWN_POLICY.match(policy),
-        "watchdog": watchdog.inspect_device(watchdog_device),
+        "watchdog": watchdog.inspect_watchdog(watchdog_device),
         "tuning": json.loads(read_config("holdfast/tuning.json") or "{}"),
     }
 

@@ -90,12 +90,12 @@ from ..module_utils.errors import OperationError
 from ..module_utils.host.agents import service_requests
 from ..module_utils.host.agents.installation import (
     FILE_MODE,
-    InstalledProgram,
+    InstalledHelper,
     find_file_differences,
-    format_program_diff,
+    format_helper_diff,
 )
 from ..module_utils.host.agents.layout import DIRECTORY, VERSION, get_install_path
-from ..module_utils.host.agents.observe import read_installed_program
+from ..module_utils.host.agents.observe import read_installed_helper
 from ..module_utils.host.files.content import create_directories, fsync_path
 from ..module_utils.host.files.observe import read_actual_file_state
 from ..module_utils.host.files.reconcile import FILE_SPEC, parse_desired_file, reconcile_files
@@ -109,7 +109,7 @@ from ..module_utils.host.systemd.unit import CTIME_RESOLUTION, UnitStatus
 DIRECTORY_MODE = 0o755
 
 
-def install_program_build(name: str, files: Mapping[str, str]) -> None:
+def install_helper_build(name: str, files: Mapping[str, str]) -> None:
     """Write a new build and switch the program's symlink to it. On OSError, the old build remains in place."""
     create_directories(DIRECTORY, DIRECTORY_MODE)
     build = tempfile.mkdtemp(prefix=f".{name}.", dir=DIRECTORY)
@@ -145,7 +145,7 @@ def write_build_files(build: str, files: Mapping[str, str]) -> None:
 
 def delete_unused_builds(name: str) -> None:
     """Delete unused builds."""
-    for entry in read_installed_program(name).unused_builds:
+    for entry in read_installed_helper(name).unused_builds:
         path = os.path.join(DIRECTORY, entry)
         if os.path.islink(path):
             os.unlink(path)
@@ -153,25 +153,25 @@ def delete_unused_builds(name: str) -> None:
             shutil.rmtree(path)
 
 
-def is_program_outdated(name: str, files: Mapping[str, str], build: InstalledProgram) -> bool:
+def is_helper_outdated(name: str, files: Mapping[str, str], build: InstalledHelper) -> bool:
     """Return whether a program differs from its desired state."""
     path = get_install_path(name)
     return bool(build.unused_builds or (find_file_differences(path, files, build) if files else os.path.islink(path)))
 
 
-def reconcile_programs(module: AnsibleModule) -> dict[str, Any]:
+def reconcile_helpers(module: AnsibleModule) -> dict[str, Any]:
     """Reconcile the program directories and return their part of the result. Raises OperationError and OSError."""
     programs = {element["name"]: element["files"] for element in module.params["programs"]}
-    builds = {name: read_installed_program(name) for name in programs}
+    builds = {name: read_installed_helper(name) for name in programs}
     if blockers := [build.blocker for build in builds.values() if build.blocker]:
         raise OperationError(f"{'; '.join(blockers)}. Nothing was changed.")
-    changing = [name for name, files in programs.items() if is_program_outdated(name, files, builds[name])]
+    changing = [name for name, files in programs.items() if is_helper_outdated(name, files, builds[name])]
     if not module.check_mode:
         for name in changing:
             if programs[name]:
                 # A build that is missing differs in every file.
                 if find_file_differences(get_install_path(name), programs[name], builds[name]):
-                    install_program_build(name, programs[name])
+                    install_helper_build(name, programs[name])
             elif os.path.islink(get_install_path(name)):
                 os.unlink(get_install_path(name))
             delete_unused_builds(name)
@@ -179,7 +179,7 @@ def reconcile_programs(module: AnsibleModule) -> dict[str, Any]:
         "changed": bool(changing),
         "replaced": changing,
         "diff": [
-            {"prepared": format_program_diff(get_install_path(name), programs[name], builds[name])} for name in changing
+            {"prepared": format_helper_diff(get_install_path(name), programs[name], builds[name])} for name in changing
         ],
     }
 
@@ -233,7 +233,7 @@ def run(module: AnsibleModule, known: Mapping[str, UnitStatus] | None = None) ->
     """
     params = module.params
     removed = remove_units_and_paths(module, params["absent_units"], params["absent_paths"])
-    directories = reconcile_programs(module)
+    directories = reconcile_helpers(module)
     exempt = ignore_comment_only_edits(module)
     files = reconcile_files(module, params["files"])
     kernel = reconcile_kernel_settings(module, params["kernel_settings"])
@@ -255,7 +255,7 @@ def run(module: AnsibleModule, known: Mapping[str, UnitStatus] | None = None) ->
     }
 
 
-def find_unchanged_requests(module: AnsibleModule) -> dict[str, dict[str, Any]]:
+def find_satisfied_saved_requests(module: AnsibleModule) -> dict[str, dict[str, Any]]:
     """Return the results of the saved requests that would do nothing, by digest."""
     requests, results = list(service_requests.load_saved_module_params()), {}
     names = {
@@ -308,7 +308,7 @@ def main() -> None:
         if module.params["request"] and not module.check_mode:
             service_requests.save_module_params(module.params)
         if module.params["compare_saved"] and not result["changed"]:
-            result["satisfied"] = find_unchanged_requests(module)
+            result["satisfied"] = find_satisfied_saved_requests(module)
         module.exit_json(**result)
     except (OperationError, OSError) as error:
         module.fail_json(msg=str(error))

@@ -237,7 +237,7 @@ def wait_for_cluster(
                 sent = sum(copied for copied, _all in awaited)
                 if sent > done:
                     done, total = sent, sum(size for _copied, size in awaited)
-                    deadline.renew()
+                    deadline.restart()
             pause = min(PAUSE_SECONDS, FIRST_PAUSE_SECONDS + now / 30)
             # Every second attempt, so that the member can finish its cycle in between.
             if wake and cluster.leader and now - woken >= 2 * pause:

@@ -48,7 +48,7 @@ class Deadline:
         """Whether no time is left."""
         return not self.remaining
 
-    def renew(self) -> None:
+    def restart(self) -> None:
         """Allow the full timeout again, for work that may go on as long as it makes progress."""
         self._end = clock.now() + self._seconds
 

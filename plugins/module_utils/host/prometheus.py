@@ -12,11 +12,11 @@ from dataclasses import dataclass, field
 
 @dataclass(frozen=True)
 class Family:
-    """A metric family with its help text and label names. `counts` is true for a counter and false for a gauge."""
+    """A metric family with its help text and label names. `is_counter` is true for a counter and false for a gauge."""
 
     text: str
     labels: tuple[str, ...] = ()
-    counts: bool = False
+    is_counter: bool = False
 
 
 @dataclass(frozen=True)
@@ -44,7 +44,7 @@ def render_exposition_text(families: Mapping[str, Family], samples: Iterable[Sam
 
 
 def _render_family(name: str, family: Family, samples: Iterable[Sample]) -> str:
-    kind = "counter" if family.counts else "gauge"
+    kind = "counter" if family.is_counter else "gauge"
     head = f"# HELP {name} {_escape_text(family.text)}\n# TYPE {name} {kind}\n"
     return head + "".join(f"{name}{_render_labels(sample.labels)} {sample.value:.15g}\n" for sample in samples)
 

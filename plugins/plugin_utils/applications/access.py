@@ -78,7 +78,7 @@ class Application:
         """Return the connection names for a database. CDC consumers bypass the pools."""
         return (database,) if self.stream else list_pool_names(database)
 
-    def select_pool(self, database: str) -> str:
+    def select_pool_name(self, database: str) -> str:
         """Return the pool name that suits the drivers for the application's language."""
         return f"{database}{SESSION_SUFFIX}" if self.language in SESSION_LANGUAGES else database
 

@@ -132,7 +132,7 @@ def _render_env_file(application: Application) -> str:
     words: dict[str, str] = {}
     if application.postgresql:
         postgresql = application.postgresql
-        first = application.select_pool(postgresql.databases[0])
+        first = application.select_pool_name(postgresql.databases[0])
         words = {f"PG{key.upper()}": value for key, value in build_libpq_parameters(application, postgresql).items()}
         words |= {"PGDATABASE": first, "PGPASSWORD": postgresql.password, "PGCONNECT_TIMEOUT": str(CONNECT_SECONDS)}
         words |= {

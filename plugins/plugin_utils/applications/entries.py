@@ -45,7 +45,7 @@ class DerivedEntry:
 
 
 @dataclass(frozen=True)
-class Conflict:
+class DeclarationConflict:
     """A conflict between declarations, and its remedy."""
 
     found: str

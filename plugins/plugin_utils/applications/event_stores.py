@@ -45,7 +45,7 @@ def get_snapshot_schema(journal: Entry) -> str:
 
 def derive_inventory_entries(given: Entry) -> Iterator[DerivedEntry]:
     """Yield the entries required by event stores and journals."""
-    wanted = [*_list_stores(given)]
+    wanted = [*_list_stores_and_journals(given)]
     # An application may have both in one database, so its search_path must include all of their schemas.
     paths: dict[tuple[str, str], list[str]] = {}
     for store, _source, schemas in wanted:
@@ -57,7 +57,7 @@ def derive_inventory_entries(given: Entry) -> Iterator[DerivedEntry]:
         yield from _derive_marten_daemon_users(store)
 
 
-def _list_stores(given: Entry) -> Iterator[tuple[Entry, str, Schemas]]:
+def _list_stores_and_journals(given: Entry) -> Iterator[tuple[Entry, str, Schemas]]:
     """Yield (store, display name, table parameters by schema), with the event schema first."""
     for store in iter_mappings(given.get(EVENT_STORES)):
         yield store, f"the event store {store.get('name')}", {get_event_schema(store): _MARTEN}
@@ -134,7 +134,9 @@ def get_marten_daemon_pool(store: Entry) -> str:
 def list_cdc_stores(given: Entry) -> list[Entry]:
     """Return the event stores and journals that have change data capture, each with its published schema."""
     return [
-        {**store, "schema": next(iter(schemas))} for store, _source, schemas in _list_stores(given) if store.get("cdc")
+        {**store, "schema": next(iter(schemas))}
+        for store, _source, schemas in _list_stores_and_journals(given)
+        if store.get("cdc")
     ]
 
 

@@ -14,7 +14,7 @@ from typing import Any
 from ...module_utils import reserved_users
 from ...module_utils.postgresql import database_privileges
 from . import event_stores
-from .entries import APPLICATIONS, LISTS, RETIRED, SOURCES, Conflict, DerivedEntry, Entry, iter_mappings
+from .entries import APPLICATIONS, LISTS, RETIRED, SOURCES, DeclarationConflict, DerivedEntry, Entry, iter_mappings
 
 # These keys cannot be overridden, or the application would connect to the wrong database or lose its session.
 _FIXED = {"pgbouncer_databases": ("database", "pool_mode", "target"), "patroni_logical_slots": ("database", "plugin")}
@@ -33,7 +33,7 @@ class ExpandedDeclarations:
     lists: Mapping[str, list[Any]]
     added: tuple[str, ...]
     names: tuple[str, ...]
-    conflicts: tuple[Conflict, ...]
+    conflicts: tuple[DeclarationConflict, ...]
     absent: tuple[str, ...]
 
 
@@ -43,11 +43,11 @@ def expand_applications(given: Mapping[str, Any]) -> ExpandedDeclarations:
     `given` contains the inventory values for SOURCES and LISTS. Malformed values are passed through unchanged
     so that argument validation can report them.
     """
-    conflicts = [*_find_name_conflicts(given), *_find_apps_without_store(given)]
+    conflicts = [*_find_name_conflicts(given), *_find_apps_without_databases(given)]
     lists: dict[str, list[Any]] = {}
     added: list[str] = []
     for name in LISTS:
-        derived_entries = _merge_by_name(
+        derived_entries = _merge_entries_by_name(
             [desired for desired in _derive_inventory_entries(given) if desired.variable == name], conflicts
         )
         own = given.get(name) or []
@@ -65,7 +65,7 @@ def expand_applications(given: Mapping[str, Any]) -> ExpandedDeclarations:
     return ExpandedDeclarations(lists, tuple(added), tuple(names), tuple(conflicts), absent)
 
 
-def _check_absent_user_refs(absent: Iterable[str], lists: Mapping[str, list[Any]]) -> Iterator[Conflict]:
+def _check_absent_user_refs(absent: Iterable[str], lists: Mapping[str, list[Any]]) -> Iterator[DeclarationConflict]:
     """Yield the absent users that another declaration refers to."""
     needed = dict.fromkeys(reserved_users.POSTGRESQL, "the cluster itself")
     for user in iter_mappings(lists["patroni_users"]):
@@ -80,7 +80,7 @@ def _check_absent_user_refs(absent: Iterable[str], lists: Mapping[str, list[Any]
         needed |= dict.fromkeys(map(str, users), f"the database {database.get('name')}")
     for name in absent:
         if name in needed:
-            yield Conflict(
+            yield DeclarationConflict(
                 f"patroni_users: {name} is marked as absent but is still referenced by {needed[name]}",
                 "Remove the reference, or do not mark the user as absent.",
             )
@@ -111,31 +111,35 @@ def _derive_application_entries(application: Entry) -> Iterator[DerivedEntry]:
     yield DerivedEntry("tls_clients", {"name": name, **({"formats": formats} if formats else {})}, source)
 
 
-def _find_name_conflicts(given: Mapping[str, Any]) -> Iterator[Conflict]:
+def _find_name_conflicts(given: Mapping[str, Any]) -> Iterator[DeclarationConflict]:
     """Yield conflicts for reserved and duplicate names."""
     for variable in SOURCES:
         seen = set()
         for entry in iter_mappings(given.get(variable)):
             name = str(entry.get("name"))
             if name in reserved_users.ALL:
-                yield Conflict(f"{name} in {variable} is reserved for an internal user", "Choose another name.")
+                yield DeclarationConflict(
+                    f"{name} in {variable} is reserved for an internal user", "Choose another name."
+                )
             elif name in seen:
-                yield Conflict(f"{name} appears twice in {variable}", "Give each entry a unique name.")
+                yield DeclarationConflict(f"{name} appears twice in {variable}", "Give each entry a unique name.")
             seen.add(name)
 
 
-def _find_apps_without_store(given: Mapping[str, Any]) -> Iterator[Conflict]:
+def _find_apps_without_databases(given: Mapping[str, Any]) -> Iterator[DeclarationConflict]:
     """Yield conflicts for applications that use neither PostgreSQL nor Valkey."""
     for entry in iter_mappings(given.get(APPLICATIONS)):
         if not entry.get("databases") and not entry.get("valkey"):
             name = entry.get("name")
-            yield Conflict(
+            yield DeclarationConflict(
                 f"application {name} does not define 'databases' or 'valkey'",
                 "Set 'databases' or 'valkey', or remove the application.",
             )
 
 
-def _merge_by_name(derived_entries: Iterable[DerivedEntry], conflicts: list[Conflict]) -> list[DerivedEntry]:
+def _merge_entries_by_name(
+    derived_entries: Iterable[DerivedEntry], conflicts: list[DeclarationConflict]
+) -> list[DerivedEntry]:
     """Merge entries by name, appending any conflicts to `conflicts`."""
     found: dict[str, DerivedEntry] = {}
     for desired in derived_entries:
@@ -144,13 +148,17 @@ def _merge_by_name(derived_entries: Iterable[DerivedEntry], conflicts: list[Conf
     return list(found.values())
 
 
-def _merge_derived_entries(first: DerivedEntry, second: DerivedEntry, conflicts: list[Conflict]) -> DerivedEntry:
+def _merge_derived_entries(
+    first: DerivedEntry, second: DerivedEntry, conflicts: list[DeclarationConflict]
+) -> DerivedEntry:
     for key in first.entry.keys() & second.entry.keys() - {"access", "database_settings"}:
         if first.entry[key] != second.entry[key]:
             values = " but ".join(f"{one.entry[key]} for {one.source}" for one in (first, second))
             found = f"{first.variable}: {first.name} has {key} {values}"
             conflicts.append(
-                Conflict(found, f"Declare {first.name} explicitly in {first.variable}, or use different names.")
+                DeclarationConflict(
+                    found, f"Declare {first.name} explicitly in {first.variable}, or use different names."
+                )
             )
     both = [
         str(access["schema"])
@@ -159,7 +167,7 @@ def _merge_derived_entries(first: DerivedEntry, second: DerivedEntry, conflicts:
     ]
     if both:
         found = f"schema {', '.join(both)} in {first.name} is used by both {first.source} and {second.source}"
-        conflicts.append(Conflict(found, "Use separate schemas."))
+        conflicts.append(DeclarationConflict(found, "Use separate schemas."))
     return DerivedEntry(first.variable, _merge_entry_overrides(first.entry, second.entry), first.source)
 
 
@@ -179,7 +187,7 @@ def _merge_entry_overrides(derived: Entry, own: Entry) -> dict[str, Any]:
 
 
 def _merge_explicit_entries(
-    own: list[Any], derived_entries: list[DerivedEntry], conflicts: list[Conflict]
+    own: list[Any], derived_entries: list[DerivedEntry], conflicts: list[DeclarationConflict]
 ) -> list[Any]:
     """Return the explicit entries merged with derived values, followed by the remaining derived entries."""
     by_name = {desired.name: desired for desired in derived_entries}
@@ -187,23 +195,23 @@ def _merge_explicit_entries(
     for entry in own:
         desired = by_name.pop(str(entry.get("name")), None) if isinstance(entry, Mapping) else None
         if desired:
-            conflicts.extend(_check_explicit_entry(desired, entry))
+            conflicts.extend(_find_override_conflicts(desired, entry))
         found.append(_merge_entry_overrides(desired.entry, entry) if desired else entry)
     return found + [desired.entry for desired in by_name.values()]
 
 
-def _check_explicit_entry(desired: DerivedEntry, own: Entry) -> Iterator[Conflict]:
+def _find_override_conflicts(desired: DerivedEntry, own: Entry) -> Iterator[DeclarationConflict]:
     for key in _FIXED.get(desired.variable, ()):
         if key in desired.entry and own.get(key, desired.entry[key]) != desired.entry[key]:
             found = f"{desired.variable}: {desired.name} has {key} {own[key]}, but {desired.source} needs {desired.entry[key]}"
-            yield Conflict(found, "Change the conflicting value, or rename the entry.")
+            yield DeclarationConflict(found, "Change the conflicting value, or rename the entry.")
     if own.get("state") == "absent":
-        yield Conflict(
+        yield DeclarationConflict(
             f"{desired.variable}: {desired.name} is marked as absent but is required by {desired.source}",
             "First remove the entry that depends on it.",
         )
     if "NOLOGIN" in [str(flag).upper() for flag in own.get("flags") or ()]:
-        yield Conflict(
+        yield DeclarationConflict(
             f"{desired.variable}: {desired.name} has NOLOGIN, but {desired.source} logs in as this user",
             "Remove NOLOGIN from the user's flags.",
         )

@@ -51,7 +51,7 @@ def split_hba_line(line: str) -> list[str]:
     return [field for field in re.findall(r'#.*|(?:"[^"]*"|[^\s"#])+', line) if not field.startswith("#")]
 
 
-def _build_predicate(parse: Callable[[str], object]) -> Callable[[str], bool]:
+def _parser_to_predicate(parse: Callable[[str], object]) -> Callable[[str], bool]:
     """Return a predicate that is false if a parser raises OperationError or ValueError."""
 
     def is_valid(text: str) -> bool:
@@ -69,9 +69,9 @@ def _is_saslprep_stable(text: str) -> bool:
     return text.isprintable() and unicodedata.is_normalized("NFKC", text) and not any(map(stringprep.in_table_b1, text))
 
 
-def _is_host(text: str) -> bool:
+def _is_name_or_ip(text: str) -> bool:
     if re.fullmatch(r"[0-9.]+|.*:.*", text):
-        return "%" not in text and _build_predicate(ipaddress.ip_address)(text)
+        return "%" not in text and _parser_to_predicate(ipaddress.ip_address)(text)
     return len(text) <= 253 and all(
         re.fullmatch(r"(?a)\w[\w-]{0,62}", one) for one in text.removesuffix(".").split(".")
     )
@@ -84,7 +84,7 @@ def _is_url(text: str) -> bool:
     return bool(
         match
         and text.isascii()
-        and _is_host(match[1] or match[2] or "")
+        and _is_name_or_ip(match[1] or match[2] or "")
         and not re.search(r"%(?![0-9A-Fa-f]{2})", text)
     )
 
@@ -103,7 +103,7 @@ def _is_timestamp(text: str) -> bool:
 
 
 def _has_date_format(day: str, form: str) -> bool:
-    return _build_predicate(lambda text: datetime.datetime.strptime(f"{text} +0000", f"{form} %z"))(day)
+    return _parser_to_predicate(lambda text: datetime.datetime.strptime(f"{text} +0000", f"{form} %z"))(day)
 
 
 def _has_valid_acl_order(text: str) -> bool:
@@ -183,10 +183,11 @@ USER = Grammar(
 SLOT = Grammar("up to 63 lowercase letters, digits and underscores", r"[a-z0-9_]{1,63}")
 JOB = Grammar(
     "up to 41 lowercase letters, digits, hyphens and underscores",
-    test=_build_predicate(lambda text: jobs.parse_jobs([{"name": text, "kind": "prune", "calendar": "daily"}])),
+    test=_parser_to_predicate(lambda text: jobs.parse_jobs([{"name": text, "kind": "prune", "calendar": "daily"}])),
 )
 ARCHIVE = Grammar(
-    "up to 63 lowercase letters, digits, hyphens and underscores", test=_build_predicate(archive.validate_archive_name)
+    "up to 63 lowercase letters, digits, hyphens and underscores",
+    test=_parser_to_predicate(archive.validate_archive_name),
 )
 PARAMETER = Grammar("a parameter name of letters, digits, underscores and dots", r"(?a)[A-Za-z_]\w*(\.[A-Za-z_]\w*)*")
 # Unlike SET, postgresql.conf accepts only one dot (guc-file.l, QUALIFIED_ID).
@@ -207,41 +208,44 @@ PATH = Grammar(f"{_DIRECTORY}, without a trailing slash", _COMPONENTS)
 QUOTED_PATH = Grammar("an absolute path without consecutive slashes or a trailing space", r"(?!.*//)/.*(?<!\s)")
 
 # Network
-HOST = Grammar("a host name or an IP address", test=_is_host)
+HOST = Grammar("a host name or an IP address", test=_is_name_or_ip)
 # PostgreSQL truncates the application_name by which Patroni recognizes a replica.
-MEMBER = Grammar("a host name or an IP address of up to 63 characters", ".{1,63}", _is_host)
+MEMBER = Grammar("a host name or an IP address of up to 63 characters", ".{1,63}", _is_name_or_ip)
 HOSTS = Grammar(
-    "host names or IP addresses, separated by commas", test=lambda text: all(map(_is_host, text.split(",")))
+    "host names or IP addresses, separated by commas", test=lambda text: all(map(_is_name_or_ip, text.split(",")))
 )
 SUBJECT_NAME = Grammar(
     "a DNS name, which may start with *., or an IP address",
-    test=lambda text: _is_host(re.sub(r"^(\*\.|dns:)", "", text)),
+    test=lambda text: _is_name_or_ip(re.sub(r"^(\*\.|dns:)", "", text)),
 )
-ADDRESS = Grammar("an IP address", r"[^%]+", _build_predicate(ipaddress.ip_address))
+ADDRESS = Grammar("an IP address", r"[^%]+", _parser_to_predicate(ipaddress.ip_address))
 SOURCE = Grammar(
     "an IP address, or a network in CIDR notation",
     r"[0-9A-Fa-f:.]+(/(0|[1-9][0-9]*))?",
-    _build_predicate(lambda text: ipaddress.ip_network(text, strict=False)),
+    _parser_to_predicate(lambda text: ipaddress.ip_network(text, strict=False)),
 )
 NETWORK = replace(
     SOURCE, expected="a network in CIDR notation, such as 192.0.2.0/24", pattern=r"[0-9A-Fa-f:.]+/(0|[1-9][0-9]*)"
 )
 LISTENER = Grammar(
-    "*, a host name or an IP address", test=lambda text: text == "*" or _is_host(re.sub(r"^\[(.*)]$", r"\1", text))
+    "*, a host name or an IP address",
+    test=lambda text: text == "*" or _is_name_or_ip(re.sub(r"^\[(.*)]$", r"\1", text)),
 )
 LISTENERS = Grammar(
     "*, host names or IP addresses, separated by commas",
-    test=lambda text: all(one == "*" or _is_host(one) for one in re.split(" *, *", text)),
+    test=lambda text: all(one == "*" or _is_name_or_ip(one) for one in re.split(" *, *", text)),
 )
 VALKEY_BIND = Grammar(
     "*, ::* or addresses, separated by spaces and optionally prefixed with a hyphen",
     r"\S+( +\S+){0,15}",
-    lambda text: all(one.removeprefix("-") in ("*", "::*") or _is_host(one.removeprefix("-")) for one in text.split()),
+    lambda text: all(
+        one.removeprefix("-") in ("*", "::*") or _is_name_or_ip(one.removeprefix("-")) for one in text.split()
+    ),
 )
 URL = Grammar("an http or https URL, with special characters percent-encoded", test=_is_url, secret=True)
 ENDPOINT = Grammar(
     "a host name, an IP address or a URL",
-    test=lambda text: _is_host(text) or _is_url(text) or _is_url(f"https://{text}"),
+    test=lambda text: _is_name_or_ip(text) or _is_url(text) or _is_url(f"https://{text}"),
     secret=True,
 )
 HOST_AND_PORT = Grammar(
@@ -269,7 +273,7 @@ PGBACKREST_SIZE = Grammar(
 )
 RATE = Grammar(
     "bytes per second, such as 500K or 20M",
-    test=_build_predicate(lambda text: jobs.parse_byte_rate("rate", text)),
+    test=_parser_to_predicate(lambda text: jobs.parse_byte_rate("rate", text)),
     scalars=True,
 )
 RCLONE_RATE = Grammar("bytes per second, such as 500K or 1.5M", r"(?ia)\d+(\.\d+)?([kmg]i?)?", scalars=True)
@@ -280,7 +284,7 @@ VALKEY_SHARE = Grammar("a size, or a percentage up to 100%", r"(?ia)\d+[kmg]?b?|
 VALKEY_BUFFER = Grammar("two sizes and a number of seconds, such as 512mb 128mb 60", r"(?ia)(\d+[kmg]?b? +){2}\d+")
 VALKEY_SAVE = Grammar("seconds and a number of changes, such as 900 1", r"(?a)[1-9]\d* +\d+( +[1-9]\d* +\d+)*")
 HASH_SLOTS = Grammar(
-    "slots and ranges, such as 0-99 1000", test=_build_predicate(parse_ranges), optional=True, scalars=True
+    "slots and ranges, such as 0-99 1000", test=_parser_to_predicate(parse_ranges), optional=True, scalars=True
 )
 ACL = Grammar(
     "rules in ACL SETUSER syntax, without reset or resetpass, and without patterns after ~* or &*",
@@ -304,12 +308,12 @@ TIMESTAMP = Grammar(
 # These appear unquoted in ALTER TABLE ... SET.
 STORAGE_VALUE = Grammar("a number or a keyword", r"(?a)-?\d*\.?\d+(e-?\d+)?|[A-Za-z_]+", scalars=True)
 CALENDAR = Grammar(
-    "a systemd calendar expression, such as Sun 01:30", test=_build_predicate(calendar.validate_expression)
+    "a systemd calendar expression, such as Sun 01:30", test=_parser_to_predicate(calendar.validate_expression)
 )
 SERIAL = Grammar("a hexadecimal serial number, as printed by openssl x509 -noout -serial", r"[0-9A-Fa-f:]+")
 RECIPIENT = Grammar(
     "an age public key, as printed by age-keygen -y",
-    test=_build_predicate(lambda text: encryption.parse_age_recipients([text])),
+    test=_parser_to_predicate(lambda text: encryption.parse_age_recipients([text])),
     secret=True,
 )
 QUANTITY = Grammar(

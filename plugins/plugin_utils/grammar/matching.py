@@ -71,7 +71,7 @@ def find_violations(place: str, value: Any, syntax: Syntax) -> Iterator[Violatio
     if isinstance(syntax, tuple):
         yield from find_violations(place, value, syntax[1] if isinstance(value, Mapping) else syntax[0])
     elif isinstance(syntax, Grammar):
-        if problem := _diagnose_value(value, syntax):
+        if problem := _find_grammar_error(value, syntax):
             yield Violation(place, problem[0], syntax.expected, problem[1])
     elif isinstance(syntax, list):
         for index, item in enumerate(value if isinstance(value, list) else ()):
@@ -85,7 +85,7 @@ def find_violations(place: str, value: Any, syntax: Syntax) -> Iterator[Violatio
 
 
 def _check_mapping_entry(place: str, key: str, value: Any, entries: FreeFormMapping) -> Iterator[Violation]:
-    if _diagnose_value(key, entries.keys):
+    if _find_grammar_error(key, entries.keys):
         # What follows a separator may be the value, written as KEY=SECRET.
         shown = re.sub(r"(?s)([=:\s]).+", r"\1...", key)
         yield Violation(place, f"a mapping with the key {shown!r}", entries.keys.expected, "Correct the key.")
@@ -100,7 +100,7 @@ def _check_mapping_entry(place: str, key: str, value: Any, entries: FreeFormMapp
         yield from find_violations(f"{place}.{key}", value, entries.values)
 
 
-def _diagnose_value(value: Any, grammar: Grammar) -> tuple[str, str] | None:
+def _find_grammar_error(value: Any, grammar: Grammar) -> tuple[str, str] | None:
     """Return what is wrong with a value and the remedy, or None if the grammar accepts it."""
     if value is None or value == "":
         return None if grammar.optional else ("empty", "Set a value, or remove the option.")

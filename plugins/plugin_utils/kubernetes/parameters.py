@@ -82,22 +82,24 @@ MANAGED = frozenset(
 LEFT_TO_OPERATOR = frozenset({"wal_log_hints", "log_line_prefix", "password_encryption"})
 
 
-def format_value(value: Any) -> str:
+def format_parameter_value(value: Any) -> str:
     """Convert a value to a string, the only type that the field accepts."""
     if isinstance(value, bool):
         return "on" if value else "off"
     return str(value)
 
 
-def classify_parameters(declared: Mapping[str, Any]) -> tuple[dict[str, str], list[str], list[str]]:
+def split_postgresql_parameters(declared: Mapping[str, Any]) -> tuple[dict[str, str], list[str], list[str]]:
     """Return (parameters, libraries to preload, names omitted because CloudNativePG manages them)."""
     lowered = {str(name).lower(): value for name, value in declared.items()}
     libraries = [
-        word.strip() for word in format_value(lowered.get("shared_preload_libraries", "")).split(",") if word.strip()
+        word.strip()
+        for word in format_parameter_value(lowered.get("shared_preload_libraries", "")).split(",")
+        if word.strip()
     ]
     left = sorted((MANAGED | LEFT_TO_OPERATOR) & lowered.keys() - {"shared_preload_libraries"})
     return (
-        {n: format_value(v) for n, v in sorted(lowered.items()) if n not in MANAGED | LEFT_TO_OPERATOR},
+        {n: format_parameter_value(v) for n, v in sorted(lowered.items()) if n not in MANAGED | LEFT_TO_OPERATOR},
         libraries,
         left,
     )

@@ -36,7 +36,7 @@ def build_manifests(deployment: KubernetesTarget) -> list[Manifest]:
     postgresql = deployment.postgresql
     if postgresql is None:
         return []
-    _validate_for_cnpg(deployment, postgresql)
+    _validate_operator_support(deployment, postgresql)
     users = [user for user in postgresql.users if not RESERVED.match(user["name"])]
     replication = build_secret(deployment, f"{deployment.name}-machines", {"password": postgresql.replication_password})
     return [
@@ -56,7 +56,7 @@ def build_user_secret_name(deployment: KubernetesTarget, user: str) -> str:
     return build_object_name(deployment.name, "user", user)
 
 
-def _validate_for_cnpg(deployment: KubernetesTarget, postgresql: PostgresqlSpec) -> None:
+def _validate_operator_support(deployment: KubernetesTarget, postgresql: PostgresqlSpec) -> None:
     """Raise OperationError for configuration that CloudNativePG would reject or silently ignore."""
     names = Counter(build_object_name(item["name"]) for item in postgresql.databases)
     twice = [item["name"] for item in postgresql.databases if names[build_object_name(item["name"])] > 1]
@@ -120,7 +120,7 @@ def _build_cluster_spec(
     memory = options["kubernetes_postgresql_memory"]
     connections = int(postgresql.parameters.get("max_connections", 200))
     sized = parameters.compute_memory_parameters(parse_mebibytes("kubernetes_postgresql_memory", memory), connections)
-    declared, libraries, _left = parameters.classify_parameters({**sized, **postgresql.parameters})
+    declared, libraries, _left = parameters.split_postgresql_parameters({**sized, **postgresql.parameters})
     parse_mebibytes("kubernetes_postgresql_storage", options["kubernetes_postgresql_storage"])
     storage = {"size": options["kubernetes_postgresql_storage"]}
     if options["kubernetes_storage_class"]:

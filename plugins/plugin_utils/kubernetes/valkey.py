@@ -47,7 +47,7 @@ def build_manifests(deployment: KubernetesTarget) -> list[Manifest]:
         ),
         build_manifest("v1", "ConfigMap", deployment, f"{name}-jobs", data=render_job_playbooks(deployment, valkey)),
         build_manifest("batch/v1", "Job", deployment, f"{name}-form", spec=_build_job_spec(deployment, "form.yml")),
-        build_manifest("batch/v1", "CronJob", deployment, f"{name}-meet", spec=_build_cron_job(deployment)),
+        build_manifest("batch/v1", "CronJob", deployment, f"{name}-meet", spec=_build_reconnect_cron_job(deployment)),
     ]
 
 
@@ -174,7 +174,7 @@ def _validate_valkey_spec(deployment: KubernetesTarget, valkey: ValkeySpec) -> N
         )
 
 
-def _build_probe(seconds: int, failures: int) -> dict[str, Any]:
+def _build_ping_probe(seconds: int, failures: int) -> dict[str, Any]:
     command = [
         "valkey-cli",
         "-e",
@@ -260,9 +260,9 @@ def _build_stateful_set(
         "env": [_build_field_ref_env("POD_IP", "status.podIP"), _build_field_ref_env("POD_NAME", "metadata.name")],
         "ports": [{"name": "valkey", "containerPort": PORT}, {"name": "bus", "containerPort": BUS}],
         # PING returns a LOADING error while the dataset loads. The server is alive but not ready.
-        "startupProbe": _build_probe(5, 360),
-        "readinessProbe": _build_probe(5, 3),
-        "livenessProbe": _build_probe(10, 6),
+        "startupProbe": _build_ping_probe(5, 360),
+        "readinessProbe": _build_ping_probe(5, 3),
+        "livenessProbe": _build_ping_probe(10, 6),
         "resources": {
             "requests": {"cpu": options["kubernetes_valkey_cpu"], "memory": memory},
             "limits": {"memory": memory},
@@ -324,7 +324,7 @@ def _build_job_spec(deployment: KubernetesTarget, playbook: str) -> dict[str, An
     return {"backoffLimit": 10, "template": {"spec": pod}}
 
 
-def _build_cron_job(deployment: KubernetesTarget) -> dict[str, Any]:
+def _build_reconnect_cron_job(deployment: KubernetesTarget) -> dict[str, Any]:
     return {
         "schedule": "* * * * *",
         "concurrencyPolicy": "Forbid",

@@ -71,7 +71,7 @@ def build_pgbackrest_section(cluster: Cluster, host: ClusterHost) -> Section:
         "directories": [{"path": path, "owner": "postgres", "mode": "0750"} for path in host.repository_directories],
         "sources": sources,
         "addresses": cluster.list_data_host_addresses(host),
-        "without_down": _build_down_host_options(host, sources),
+        "without_down": _build_skip_down_hosts_options(host, sources),
         "client_names": deduplicate(shorten_common_name(f"pgbackrest-{name}") for name in peers),
         "standby_option": standby[settings.pgbackrest_backup_standby] if len(sources) > 1 else "n",
         "packages": [name for one in sets for name in platform.packages[one]]
@@ -106,7 +106,7 @@ def build_pgbackrest_section(cluster: Cluster, host: ClusterHost) -> Section:
     }
 
 
-def build_destinations_query(cluster: Cluster, host: ClusterHost) -> Section:
+def build_storage_check_options(cluster: Cluster, host: ClusterHost) -> Section:
     """Return the options of the `destinations` query, or nothing if the host accesses no repository or off-site target itself."""
     settings = host.settings
     listed = [entry for entry in host.repositories if entry["direct"]] if host.has_pgbackrest else []
@@ -124,7 +124,7 @@ def build_destinations_query(cluster: Cluster, host: ClusterHost) -> Section:
     }
 
 
-def _build_down_host_options(host: ClusterHost, sources: list[str]) -> list[str]:
+def _build_skip_down_hosts_options(host: ClusterHost, sources: list[str]) -> list[str]:
     """Return the options that exclude down hosts from a backup. Only the address differs between hosts."""
     same = ("host-type", "host-port", "host-ca-file", "host-cert-file", "host-key-file", "path", "port", "socket-path")
     numbered = dict(enumerate(sources, 1))

@@ -46,7 +46,7 @@ def build_pgbouncer_section(cluster: Cluster, host: ClusterHost) -> Section:
     }
     if not (host.facts and host.is_in_group("balancer")):
         return common
-    isolation, user = _build_client_isolation(host), host.pgbouncer_user
+    isolation, user = _build_isolation_settings(host), host.pgbouncer_user
     session = {
         "pool_size": settings.pgbouncer_session_pool_size,
         "reserve_pool": 0,
@@ -107,7 +107,7 @@ def build_session_reset_settings(pool_mode: str, isolation: str) -> dict[str, st
     return {"server_reset_query": RESET_QUERIES[isolation], "server_reset_query_always": "1"}
 
 
-def _build_client_isolation(host: ClusterHost) -> Section:
+def _build_isolation_settings(host: ClusterHost) -> Section:
     """Return the settings that isolate clients sharing a server connection.
 
     In checked mode, the query runs after each transaction if PgBouncer can recycle session pools with a per-database lifetime (1.24),
@@ -150,7 +150,7 @@ def build_haproxy_section(cluster: Cluster, host: ClusterHost) -> Section:
     delay = settings.haproxy_read_only_max_delay
     # The postgresql group's variables may not be defined on the balancers.
     member = next(iter(cluster.list_hosts("postgresql")), host)
-    quorum = member.settings.patroni_synchronous_mode == "quorum" and cluster.find_platform(
+    quorum = member.settings.patroni_synchronous_mode == "quorum" and cluster.find_group_platform(
         host, "postgresql"
     ).has_feature("patroni", "quorum")
     synchronous = settings.haproxy_synchronous_check or ("/quorum" if quorum else "/sync")

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from . import backup, balancer, etcd, patroni, secrets, tls, valkey
 from .cluster import Cluster, ClusterHost, Section
-from .services import SERVICES, list_helper_programs, list_systemd_units
+from .services import SERVICES, list_helper_names, list_systemd_units
 
 # The parameters that are compared between members.
 PARAMETERS = [
@@ -27,7 +27,7 @@ def build_plan_section(cluster: Cluster, host: ClusterHost) -> Section:
             "units": list_systemd_units(host),
         },
         "served": {"endpoints": tls.list_endpoints(host), "ca_cert": host.locate_certificate("ca.crt")},
-        "programs": {"names": list_helper_programs(host)},
+        "programs": {"names": list_helper_names(host)},
     }
     if host.is_in_group("balancer", "postgresql"):
         pools = {
@@ -43,7 +43,7 @@ def build_plan_section(cluster: Cluster, host: ClusterHost) -> Section:
         queries |= {"haproxy": {}, "pgbouncer": {"socket": host.pgbouncer_socket}}
     if host.has_backup_jobs:
         queries["backup"] = {}
-    if destinations := backup.build_destinations_query(cluster, host):
+    if destinations := backup.build_storage_check_options(cluster, host):
         queries["destinations"] = destinations
     if host.is_in_group("etcd"):
         queries["etcd"] = etcd.build_connection_options(cluster, host)
@@ -61,7 +61,7 @@ def build_plan_section(cluster: Cluster, host: ClusterHost) -> Section:
             **connection,
             "nodes": nodes,
             "replicas": settings.valkey_replicas,
-            **valkey.build_balancers_option(cluster, host),
+            **valkey.build_haproxy_listeners_option(cluster, host),
         }
     if host.is_in_group("monitoring"):
         queries["trends"] = {
@@ -89,7 +89,7 @@ def _build_postgresql_queries(cluster: Cluster, host: ClusterHost) -> dict[str, 
             "monitor_password": secrets.build_password_ref("postgresql_rewind"),
             "candidates": {"url": cluster.list_member_urls(host, "postgresql", "patroni")},
         },
-        "member": patroni.build_member_status_query(host),
+        "member": patroni.build_server_check_options(host),
         **{name: {"login_port": host.ports["postgresql"]} for name in ("requirements", "queries", "tuning")},
         "replication": patroni.build_replication_check_args(cluster, host),
     }

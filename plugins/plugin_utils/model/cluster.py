@@ -269,7 +269,7 @@ class Cluster:
         """Yield the hosts of list_hosts that have been probed, with their facts."""
         return ((host, host.facts) for host in self.list_hosts(*groups) if host.facts)
 
-    def find_platform(self, host: ClusterHost, group: str) -> Platform:
+    def find_group_platform(self, host: ClusterHost, group: str) -> Platform:
         """Return the platform of a group's services for a probed host, which may not be in that group."""
         peers = [] if host.is_in_group(group) else self.list_hosts(group)
         return next((one for one in peers if one.is_platform_known), host).platform

@@ -27,7 +27,7 @@ def build_connection_options(cluster: Cluster, host: ClusterHost) -> Section:
 def build_patroni_credentials() -> Section:
     """Return Patroni's etcd user name and password."""
     rotating = {"username": ROTATING_USER, "password": secrets.build_generated_secret_ref(NEXT_PASSWORD)}
-    return secrets.build_conditional_ref(
+    return secrets.build_if_exists_ref(
         [NEXT_PASSWORD], rotating, {"username": "patroni", "password": secrets.build_password_ref("etcd_patroni")}
     )
 
@@ -69,10 +69,8 @@ def build_plan_section(cluster: Cluster, host: ClusterHost) -> Section:
                 secrets.build_variable_ref("etcd_previous_root_passwords"),
                 secrets.build_existing_secrets_ref("etcd_root.previous"),
             ],
-            "users": secrets.build_conditional_ref([NEXT_PASSWORD], [users, *rotating], users),
-            "absent_users": secrets.build_conditional_ref(
-                [NEXT_PASSWORD, "etcd_patroni.previous"], [], [ROTATING_USER]
-            ),
+            "users": secrets.build_if_exists_ref([NEXT_PASSWORD], [users, *rotating], users),
+            "absent_users": secrets.build_if_exists_ref([NEXT_PASSWORD, "etcd_patroni.previous"], [], [ROTATING_USER]),
         },
         # The member's certificate is sufficient, because even a denied request confirms that the cluster has quorum.
         "health_check": [

@@ -17,13 +17,13 @@ def list_declared_extensions(host: ClusterHost) -> list[Extension]:
         for one in host.settings.patroni_extensions_extra
     }
     # An entry for a known extension overrides only its packages and preload library.
-    known = {**CATALOG, **{name: _override_catalog_entry(name, one) for name, one in own.items()}}
+    known = {**CATALOG, **{name: _override_known_extension(name, one) for name, one in own.items()}}
     listed = {name for one in host.settings.declared_objects.databases for name in one.get("extensions") or ()}
     listed.update(include_if(host.settings.patroni_query_statistics, "pg_stat_statements"))
     return [known[name] for name in sorted(listed & known.keys())]
 
 
-def _override_catalog_entry(name: str, own: Extension) -> Extension:
+def _override_known_extension(name: str, own: Extension) -> Extension:
     base = CATALOG.get(name, own)
     return replace(base, packages=own.packages or base.packages, preload=own.preload or base.preload)
 

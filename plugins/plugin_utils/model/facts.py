@@ -78,7 +78,7 @@ class ServiceDataDir(NamedTuple):
     owner: str
 
 
-class AddressConflicts(TypedDict, total=False):
+class ResourceConflicts(TypedDict, total=False):
     """Who else uses the host's addresses and services. See find_resource_conflicts in the _host_probe module."""
 
     own: list[str]
@@ -113,7 +113,7 @@ class HostFacts:
     interfaces: Sequence[InterfaceAddress] = ()
     listeners: Sequence[ListeningPort] = ()
     unreached: Sequence[UnreachablePort] = ()
-    claims: AddressConflicts = field(default_factory=AddressConflicts)
+    claims: ResourceConflicts = field(default_factory=ResourceConflicts)
     closed_ports: bool = False
     rules_drifted: bool = False
 

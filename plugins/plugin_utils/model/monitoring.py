@@ -8,7 +8,7 @@ import re
 from ..urls import format_uri_host, format_url
 from . import backup, balancer, etcd, patroni, secrets, valkey
 from .cluster import POSTGRESQL_SOCKET_DIR, Cluster, ClusterHost, Section, deduplicate, include_if
-from .services import EXPORTER_OFFSET, SERVICES, define_helper, list_helper_programs, list_systemd_units
+from .services import EXPORTER_OFFSET, SERVICES, define_helper, list_helper_names, list_systemd_units
 
 UNITS = "/etc/systemd/system"
 VALKEY_PASSWORDS = "/etc/holdfast/valkey-exporter.json"
@@ -140,9 +140,9 @@ def _build_metrics_settings(cluster: Cluster, host: ClusterHost) -> Section:
             "socket": POSTGRESQL_SOCKET_DIR,
             "port": host.ports["postgresql"],
             "check": check,
-            "audit": patroni.build_member_status_query(host),
+            "audit": patroni.build_server_check_options(host),
         }
-    if "patroni-fencing" in list_helper_programs(host):
+    if "patroni-fencing" in list_helper_names(host):
         settings["fencing"] = True
     if host.is_in_group("etcd"):
         settings["etcd"] = {
@@ -159,7 +159,7 @@ def _build_metrics_settings(cluster: Cluster, host: ClusterHost) -> Section:
             "password": secrets.build_password_ref("valkey_watcher"),
             **host.build_tls_options("valkey"),
             **valkey.build_sentinel_option(host),
-            **valkey.build_balancers_option(cluster, host),
+            **valkey.build_haproxy_listeners_option(cluster, host),
         }
     if host.has_backup_jobs:
         settings["backup"] = f"{backup.STATE_DIR}/findings"

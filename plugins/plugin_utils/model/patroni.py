@@ -19,7 +19,7 @@ from . import boot, etcd, extensions, role_specs, secrets, tuning
 from .cluster import POSTGRESQL_SOCKET_DIR, Cluster, ClusterHost, Section, deduplicate, get_entry_names, include_if
 from .facts import HostFacts
 from .schema import Document, coerce_to_mapping, pick_keys, to_integer, to_list
-from .services import define_helper, list_helper_programs
+from .services import define_helper, list_helper_names
 from .variables import VariableError
 
 LIBRARY = "/usr/local/lib/holdfast"
@@ -130,13 +130,13 @@ def build_plan_section(cluster: Cluster, host: ClusterHost) -> Section:
         return common
     return {
         **common,
-        **_build_configuration(cluster, host, host.facts),
-        **_build_database_objects(cluster, host),
-        **_list_rotated_secrets(cluster, host),
+        **_build_member_configuration(cluster, host, host.facts),
+        **_build_roles_and_databases(cluster, host),
+        **_build_password_rotation_plan(cluster, host),
     }
 
 
-def _build_configuration(cluster: Cluster, host: ClusterHost, facts: HostFacts) -> Section:
+def _build_member_configuration(cluster: Cluster, host: ClusterHost, facts: HostFacts) -> Section:
     settings = host.settings
     platform, port = host.platform, host.ports["postgresql"]
     workload = _select_workload_profile(cluster, host)
@@ -185,9 +185,9 @@ def _build_configuration(cluster: Cluster, host: ClusterHost, facts: HostFacts) 
         "local_url": format_url("localhost" if host.name in moved else host.address, host.ports["patroni"]),
         "peer_urls": [format_url(address, host.ports["patroni"]) for address in peers.values()],
         "fencing_program": next(iter(settings.patroni_fencing_command), ""),
-        "moves_etcd_leader": "etcd-leader-away" in list_helper_programs(host),
-        "programs": _define_helper_programs(cluster, host),
-        "start_check": _define_prestart_program(cluster, host),
+        "moves_etcd_leader": "etcd-leader-away" in list_helper_names(host),
+        "programs": _define_helpers(cluster, host),
+        "start_check": _define_start_check_helper(cluster, host),
         "replication_check": build_replication_check_args(cluster, host),
         "installation": {**coerce_to_mapping(platform.to_dict()["postgresql"]), "data_dir": settings.patroni_data_dir},
         "restore_options": {
@@ -266,7 +266,7 @@ def _build_member_parameters(host: ClusterHost) -> Section:
     return _add_preload_libraries(host, parameters) if PRELOAD in parameters else parameters
 
 
-def build_member_status_query(host: ClusterHost) -> Section:
+def build_server_check_options(host: ClusterHost) -> Section:
     """Return the options for the `member` query. Parameters computed from facts are compared with the member's own files."""
     try:
         computed = ("max_worker_processes", "max_wal_size", "max_slot_wal_keep_size")
@@ -423,7 +423,7 @@ def _build_hba_rules(cluster: Cluster, host: ClusterHost) -> list[str]:
     ]
 
 
-def _define_helper_programs(cluster: Cluster, host: ClusterHost) -> list[Section]:
+def _define_helpers(cluster: Cluster, host: ClusterHost) -> list[Section]:
     settings = host.settings
     port = host.ports["postgresql"]
     guard = {
@@ -455,11 +455,11 @@ def _define_helper_programs(cluster: Cluster, host: ClusterHost) -> list[Section
         define_helper(host, "patroni-follow", user="postgres", settings={"host": POSTGRESQL_SOCKET_DIR, "port": port}),
         define_helper(host, "patroni-guard", settings=guard),
         define_helper(host, "patroni-fencing", sensitive=True, settings=fencing),
-        _define_prestart_program(cluster, host),
+        _define_start_check_helper(cluster, host),
     ]
 
 
-def _define_prestart_program(cluster: Cluster, host: ClusterHost) -> Section:
+def _define_start_check_helper(cluster: Cluster, host: ClusterHost) -> Section:
     addresses, port = cluster.map_host_addresses(host, "postgresql"), host.ports["patroni"]
     peers = {name: format_url(address, port) for name, address in addresses.items() if name != host.name}
     return define_helper(
@@ -471,7 +471,7 @@ def _list_system_users(host: ClusterHost) -> list[str]:
     return [name for name in SYSTEM_USERS if name != "dumper" or host.inventory_groups.get("backup")]
 
 
-def _build_database_objects(cluster: Cluster, host: ClusterHost) -> Section:
+def _build_roles_and_databases(cluster: Cluster, host: ClusterHost) -> Section:
     """Return the roles and databases, and their settings."""
     settings = host.settings
     platform, system = host.platform, _list_system_users(host)
@@ -525,7 +525,7 @@ def _build_database_objects(cluster: Cluster, host: ClusterHost) -> Section:
         "auth_databases": [
             "postgres",
             *include_if(
-                not is_version_at_least(cluster.find_platform(host, "balancer").versions["pgbouncer"], "1.19"),
+                not is_version_at_least(cluster.find_group_platform(host, "balancer").versions["pgbouncer"], "1.19"),
                 "template1",
                 *get_entry_names(databases),
             ),
@@ -571,7 +571,7 @@ def _build_role_settings(host: ClusterHost) -> list[Section]:
     return found
 
 
-def _list_rotated_secrets(cluster: Cluster, host: ClusterHost) -> Section:
+def _build_password_rotation_plan(cluster: Cluster, host: ClusterHost) -> Section:
     """Return the secrets that rotate_passwords.yml replaces, and the passwords whose strength it validates."""
     own = ["etcd_root", "etcd_patroni", "patroni", *(SYSTEM_USERS[name][0] for name in _list_system_users(host))]
     own += include_if(cluster.list_host_names("balancer"), "pgbouncer_console")

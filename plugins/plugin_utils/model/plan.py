@@ -49,7 +49,7 @@ def build_host_plan(cluster: Cluster, host: ClusterHost, applications: Sequence[
     applications lists the entries added for applications in earlier runs.
     """
     probed = {"platform": host.platform.to_dict(), "release": host.facts.release} if host.facts else {}
-    variables = {role: _export_role_variables(host, role) for role in ("cluster", *SECTIONS)}
+    variables = {role: _collect_role_variables(host, role) for role in ("cluster", *SECTIONS)}
     host.settings.declared_objects.reject_conflicts()
     return {
         **variables["cluster"],
@@ -73,7 +73,7 @@ def build_host_plan(cluster: Cluster, host: ClusterHost, applications: Sequence[
     }
 
 
-def _export_role_variables(host: ClusterHost, role: str) -> Section:
+def _collect_role_variables(host: ClusterHost, role: str) -> Section:
     """Return a role's variables without its prefix. Raises OperationError if a host that is about to be configured has a bad value."""
     settings: Section = {}
     problems: list[str] = []
@@ -88,7 +88,7 @@ def _export_role_variables(host: ClusterHost, role: str) -> Section:
             if host.facts:
                 raise
             continue
-        problems += map(str, type_checks.find_mismatches(name, value, option))
+        problems += map(str, type_checks.find_type_errors(name, value, option))
         if "choices" in option and not isinstance(value, list) and value not in option["choices"]:
             problems.append(f"{name} is {value!r}. Choose from {', '.join(map(str, option['choices']))}")
     if problems and host.facts:

@@ -30,7 +30,7 @@ def build_generated_secret_ref(name: str) -> Section:
 
 def build_optional_secret_ref(name: str) -> Section:
     """Return a reference to a generated secret that, if its file is missing, yields a value that opens nothing."""
-    return build_conditional_ref([name], build_generated_secret_ref(name), "NotGeneratedYet")
+    return build_if_exists_ref([name], build_generated_secret_ref(name), "NotGeneratedYet")
 
 
 def build_existing_secrets_ref(*names: str) -> Section:
@@ -38,7 +38,7 @@ def build_existing_secrets_ref(*names: str) -> Section:
     return {KEY: "existing_files", "names": list(names)}
 
 
-def build_conditional_ref(names: list[str], then: object, otherwise: object) -> Section:
+def build_if_exists_ref(names: list[str], then: object, otherwise: object) -> Section:
     """Return a reference to one of two values, depending on whether any of the files exist."""
     return {KEY: "conditional", "names": names, "then": then, "otherwise": otherwise}
 

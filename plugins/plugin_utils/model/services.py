@@ -74,7 +74,7 @@ class Service(NamedTuple):
     list_directories: Callable[[ClusterHost], list[str]] | None = None
     # The OOM killer picks the largest process, which on a converged host would be Valkey rather than the offending query.
     is_oom_protected: bool = False
-    programs: tuple[str, ...] = ()
+    helpers: tuple[str, ...] = ()
 
     def is_enabled(self, host: ClusterHost) -> bool:
         """Return whether the service runs on a host."""
@@ -95,7 +95,7 @@ def _list_valkey_directories(host: ClusterHost) -> list[str]:
 
 
 def _define_agent_service(name: str, condition: Callable[[ClusterHost], object], unit_type: str = "service") -> Service:
-    return Service(("postgresql",), condition, unit=f"{name}.{unit_type}", programs=(name,))
+    return Service(("postgresql",), condition, unit=f"{name}.{unit_type}", helpers=(name,))
 
 
 # Files on the hosts list units in this order.
@@ -124,7 +124,7 @@ SERVICES = {
     "patroni-follow": _define_agent_service("patroni-follow", lambda host: host.settings.patroni_repoint_replicas),
     "patroni-guard": _define_agent_service("patroni-guard", lambda host: host.settings.patroni_guard),
     "patroni-fencing": _define_agent_service("patroni-fencing", lambda host: host.settings.patroni_fencing_command),
-    "patroni-start-check": Service(("postgresql",), programs=("patroni-start-check",)),
+    "patroni-start-check": Service(("postgresql",), helpers=("patroni-start-check",)),
     "haproxy": Service(
         ("balancer",), process="haproxy", certificate="haproxy",
         unit="haproxy.service", list_directories=lambda _host: [], is_oom_protected=True,
@@ -144,10 +144,10 @@ SERVICES = {
     "pgbouncer": Service(
         ("balancer",), process="pgbouncer", certificate="pgbouncer", user="pgbouncer", is_user_packaged=False,
         unit="pgbouncer.service", list_directories=lambda _host: [], is_oom_protected=True,
-        programs=("pgbouncer-hold", "pgbouncer-reload"),
+        helpers=("pgbouncer-hold", "pgbouncer-reload"),
         ports=(PortDefinition("pgbouncer", FirewallScope.CLIENTS, "PgBouncer"),),
     ),
-    "pgbouncer-renew": Service(("balancer",), unit="pgbouncer-renew.service", programs=("pgbouncer-renew",)),
+    "pgbouncer-renew": Service(("balancer",), unit="pgbouncer-renew.service", helpers=("pgbouncer-renew",)),
     "keepalived": Service(
         ("balancer",), lambda host: host.settings.cluster_vip,
         unit="keepalived.service", list_directories=lambda _host: [], is_oom_protected=True,
@@ -159,11 +159,11 @@ SERVICES = {
         ports=(PortDefinition("pgbackrest", FirewallScope.MEMBERS, "pgBackRest"),),
     ),
     "pgbackrest-helpers": Service(
-        ("postgresql",), lambda host: host.is_archiving_wal, programs=("pgbackrest-replica", "pgbackrest-heartbeat")
+        ("postgresql",), lambda host: host.is_archiving_wal, helpers=("pgbackrest-replica", "pgbackrest-heartbeat")
     ),
     "backup-storage": Service(("backup",), user="holdfast-backup", is_user_packaged=False),
     "backup-jobs": Service(
-        (), lambda host: host.has_backup_jobs, unit=BACKUP_JOB_UNITS, is_required=False, programs=("holdfast-backup",),
+        (), lambda host: host.has_backup_jobs, unit=BACKUP_JOB_UNITS, is_required=False, helpers=("holdfast-backup",),
         list_directories=lambda host: [*host.repository_directories, host.settings.backup_dir],
     ),
     "valkey": Service(
@@ -179,16 +179,16 @@ SERVICES = {
     ),
     "valkey-respread": Service(
         ("valkey",), lambda host: host.settings.valkey_rebalance_primaries and not host.has_valkey_replication,
-        programs=("valkey-respread",),
+        helpers=("valkey-respread",),
     ),
-    "valkey-yield": Service(("valkey",), programs=("valkey-yield",)),
+    "valkey-yield": Service(("valkey",), helpers=("valkey-yield",)),
     "valkey-sentinel": Service(
         ("valkey",), lambda host: host.has_valkey_replication, process="valkey-sentinel", certificate="valkey",
         unit=SENTINEL_UNIT, list_directories=_list_valkey_directories,
         ports=(PortDefinition("valkey_sentinel", FirewallScope.CLIENTS, "Sentinel"),),
     ),
     "metrics": Service(
-        (), lambda host: host.is_monitored, unit="holdfast-metrics.service", programs=("holdfast-metrics", "holdfast-check")
+        (), lambda host: host.is_monitored, unit="holdfast-metrics.service", helpers=("holdfast-metrics", "holdfast-check")
     ),
     "node-exporter": Service(
         (), lambda host: host.is_monitored, process="prometheus", certificate="exporter", user="prometheus",
@@ -251,11 +251,11 @@ def list_systemd_units(host: ClusterHost) -> list[str]:
     return [unit.format(port=port) for unit in units for port in (host.valkey_ports if "{port}" in unit else [0])]
 
 
-def list_helper_programs(host: ClusterHost) -> list[str]:
+def list_helper_names(host: ClusterHost) -> list[str]:
     """Return the agents and helper commands to install on a host."""
-    return [name for service in list_services(host) for name in service.programs]
+    return [name for service in list_services(host) for name in service.helpers]
 
 
 def define_helper(host: ClusterHost, name: str, **options: object) -> Section:
     """Return the definition of an agent or helper command for the `_service` module."""
-    return {"name": name, "state": "present" if name in list_helper_programs(host) else "absent", **options}
+    return {"name": name, "state": "present" if name in list_helper_names(host) else "absent", **options}

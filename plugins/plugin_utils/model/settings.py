@@ -16,7 +16,7 @@ from typing import Generic, NamedTuple, TypeVar, cast
 
 from ...module_utils.errors import AggregateError
 from ...module_utils.monitoring.rules import RULES
-from ..applications.entries import LISTS, SOURCES, Conflict
+from ..applications.entries import LISTS, SOURCES, DeclarationConflict
 from ..applications.expansion import expand_applications
 from ..grammar import definitions as g
 from ..grammar.definitions import allow_empty
@@ -77,7 +77,7 @@ class DeclaredObjects(NamedTuple):
     added: tuple[str, ...]
     names: tuple[str, ...]
     absent_users: tuple[str, ...]
-    conflicts: tuple[Conflict, ...]
+    conflicts: tuple[DeclarationConflict, ...]
 
     def reject_conflicts(self) -> None:
         """Raise AggregateError if the declarations contradict each other."""

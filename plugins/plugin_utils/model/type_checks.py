@@ -35,7 +35,7 @@ _REMEDIES = {
 }
 
 
-def find_mismatches(name: str, value: object, option: OptionSpec, *, secret: bool = False) -> Iterator[Violation]:
+def find_type_errors(name: str, value: object, option: OptionSpec, *, secret: bool = False) -> Iterator[Violation]:
     """Yield the type mismatches in a variable. None is always accepted.
 
     value is the templated value and option is its argument specification. If secret is true, the value is never shown.
@@ -47,7 +47,7 @@ def find_mismatches(name: str, value: object, option: OptionSpec, *, secret: boo
         yield _describe_mismatch(name, value, kind, secret or bool(option.get("no_log")))
         return
     for place, inner, inner_option in _list_nested_values(name, value, option):
-        yield from find_mismatches(place, inner, inner_option, secret=secret)
+        yield from find_type_errors(place, inner, inner_option, secret=secret)
 
 
 def _list_nested_values(name: str, value: object, option: OptionSpec) -> Iterator[tuple[str, object, OptionSpec]]:
@@ -73,7 +73,7 @@ def _describe_mismatch(place: str, value: object, kind: str, secret: bool) -> Vi
 def convert_variable(name: str, value: object, syntax: Syntax | None = None) -> object:
     """Return a role variable's value in the type of its specification. Raises VariableError if that is not possible.
 
-    This accepts more than find_mismatches, so that a quoted number does not block an emergency operation that deploys nothing.
+    This accepts more than find_type_errors, so that a quoted number does not block an emergency operation that deploys nothing.
     """
     option = index_options_by_name()[name]
     kind = option.get("type", "str")

@@ -11,7 +11,7 @@ from ..urls import format_uri_host
 from . import secrets
 from .cluster import Cluster, ClusterHost, Section, ValkeyNode, include_if
 from .schema import coerce_to_mapping, to_list
-from .services import SENTINEL_UNIT, SERVICES, define_helper, list_helper_programs
+from .services import SENTINEL_UNIT, SERVICES, define_helper, list_helper_names
 
 # The target of an atomic slot migration runs the source's writes as the replication user, and checks them against its ACL.
 # Source: https://valkey.io/blog/atomic-slot-migration-acl-requirements/, confirmed with Valkey 9.1.2.
@@ -78,7 +78,7 @@ def format_endpoints(listed: Iterable[ValkeyNode]) -> list[str]:
     return [f"{format_uri_host(node['address'])}:{node['port']}" for node in listed]
 
 
-def build_balancers_option(cluster: Cluster, host: ClusterHost) -> Section:
+def build_haproxy_listeners_option(cluster: Cluster, host: ClusterHost) -> Section:
     """Return the option that lists the balancers' Valkey listeners, if they have any."""
     listed = [
         f"{format_uri_host(one)}:{host.ports['haproxy_valkey']}"
@@ -110,7 +110,7 @@ def build_plan_section(cluster: Cluster, host: ClusterHost) -> Section:
         "declared_passwords": passwords,
         # The Sentinel majority is calculated over all hosts, including those that are down.
         "endpoints": format_endpoints(staying if host.has_valkey_replication else running),
-        **build_balancers_option(cluster, host),
+        **build_haproxy_listeners_option(cluster, host),
         "generated_users": [name for name, reference in passwords.items() if reference[secrets.KEY] == "generated"],
     }
     if not host.is_in_group("valkey"):
@@ -128,7 +128,7 @@ def build_plan_section(cluster: Cluster, host: ClusterHost) -> Section:
     own = [
         "admin",
         "replication",
-        *include_if("valkey-respread" in list_helper_programs(host), "respread"),
+        *include_if("valkey-respread" in list_helper_names(host), "respread"),
         *include_if(host.has_valkey_replication, "sentinel"),
         *include_if(host.is_monitored, "monitor", "watcher"),
     ]
@@ -168,7 +168,7 @@ def build_plan_section(cluster: Cluster, host: ClusterHost) -> Section:
             for path in (f"/etc/valkey/valkey-{port}.conf", f"/var/lib/valkey/{port}")
         ],
         "acl": acl,
-        "other_admin_passwords": _build_rotation_refs("admin", "valkey_admin"),
+        "other_admin_passwords": _build_old_and_new_password_refs("admin", "valkey_admin"),
         "secrets": [*(f"valkey_{name}" for name in own), *secrets.list_generated_secrets(passwords)],
         "yield_command": YIELD,
         "yield_program": define_helper(
@@ -253,11 +253,11 @@ def _build_system_password_ref(user: str) -> Section:
     return secrets.build_password_ref(f"valkey_{user}")
 
 
-def _build_rotation_refs(user: str, secret: str) -> list[Section]:
+def _build_old_and_new_password_refs(user: str, secret: str) -> list[Section]:
     """Return references to the previous and next passwords, which are also valid during a rotation."""
     rotating = secrets.build_existing_secrets_ref(f"{secret}.next", f"{secret}.previous")
     return [secrets.build_variable_ref("valkey_previous_passwords", user, default=[]), rotating]
 
 
 def _build_acl_user(name: str, password: Section, secret: str, rules: str) -> Section:
-    return {"name": name, "passwords": [password, *_build_rotation_refs(name, secret)], "rules": rules}
+    return {"name": name, "passwords": [password, *_build_old_and_new_password_refs(name, secret)], "rules": rules}

@@ -65,7 +65,7 @@ class AlertSuppression:
     lookback: str = ""
 
     @property
-    def match_labels(self) -> str:
+    def matching_labels(self) -> str:
         """The labels on which an alert and a disruption are matched."""
         return ", ".join(filter(None, ["cluster", self.host, self.service, self.rule and "rule"]))
 
@@ -82,7 +82,7 @@ class AlertSuppression:
         ):
             if label:
                 series = f'label_replace({series}, "{label}", "{value}", "{source}", "{pattern}")'
-        return f"min by ({self.match_labels}) ({series})"
+        return f"min by ({self.matching_labels}) ({series})"
 
 
 _HOST = AlertSuppression("host", host="host")
@@ -141,7 +141,7 @@ def derive_alert_timing(timings: Mapping[str, Mapping[str, int]], interval: int)
     return AlertTiming(skew, failover, patroni["loop_wait"], timings["etcd"]["election_timeout"] / 1000)
 
 
-def select_findings(rules: str, severity: str, labels: str = "rule, where") -> str:
+def build_findings_query(rules: str, severity: str, labels: str = "rule, where") -> str:
     """Return an expression that matches check.yml findings, by default grouped by location."""
     return f'max by (cluster, {labels}) (holdfast_finding_info{{rule=~"{rules}",severity="{severity}"}}) > 0'
 
@@ -153,7 +153,7 @@ def _alert_on_finding(
     name: str, rules: str, seconds: int, severity: str, runbook: str, *, by: str = "rule, where"
 ) -> Alert:
     """Return an alert on the findings of check.yml rules that have the alert's severity. `rules` is a regular expression."""
-    return Alert(name, select_findings(rules, severity, by), seconds, severity, FINDING_SUMMARY, runbook)
+    return Alert(name, build_findings_query(rules, severity, by), seconds, severity, FINDING_SUMMARY, runbook)
 
 
 def define_alerts(timing: AlertTiming) -> list[Alert]:
@@ -213,7 +213,7 @@ def _define_postgresql_alerts(timing: AlertTiming) -> list[Alert]:
         ),
         Alert(
             "PostgreSQLReplicaLagging",
-            select_findings("lag_bytes|lag_seconds", "warning|critical").replace("severity=", "severity=~"),
+            build_findings_query("lag_bytes|lag_seconds", "warning|critical").replace("severity=", "severity=~"),
             5 * MINUTE,
             "warning",
             FINDING_SUMMARY,
@@ -676,7 +676,7 @@ def build_rule_file(timing: AlertTiming, runbooks: str) -> dict[str, Any]:
     }
 
 
-def build_suppressed_expression(alert: Alert) -> str:
+def add_suppression_to_expression(alert: Alert) -> str:
     """Return an alert's expression without the instances that a planned disruption explains.
 
     An instance that was pending or firing before the disruption began is kept. Prometheus stores the time at which an instance became
@@ -686,9 +686,9 @@ def build_suppressed_expression(alert: Alert) -> str:
     if not scopes:
         return alert.expression
     state = f'ALERTS_FOR_STATE{{alertname="{alert.name}"}}'
-    unexplained = "".join(f" unless on ({scope.match_labels}) {scope.start_time_query}" for scope in scopes)
+    unexplained = "".join(f" unless on ({scope.matching_labels}) {scope.start_time_query}" for scope in scopes)
     not_newer = "".join(
-        f" unless ({state} >= on ({scope.match_labels}) group_left () {scope.start_time_query})" for scope in scopes
+        f" unless ({state} >= on ({scope.matching_labels}) group_left () {scope.start_time_query})" for scope in scopes
     )
     return f"(({alert.expression}){unexplained}) or (({alert.expression}) and ignoring (alertname, severity) ({state}{not_newer}))"
 
@@ -696,7 +696,7 @@ def build_suppressed_expression(alert: Alert) -> str:
 def _build_rule(alert: Alert, runbooks: str) -> dict[str, Any]:
     return {
         "alert": alert.name,
-        "expr": build_suppressed_expression(alert),
+        "expr": add_suppression_to_expression(alert),
         "for": f"{alert.seconds}s",
         "labels": {"severity": alert.severity},
         "annotations": {"summary": alert.summary, "runbook_url": f"{runbooks.rstrip('/')}/{alert.runbook}.md"},

@@ -26,7 +26,7 @@ def check_application_conflicts(host: ClusterHost) -> Iterator[Problem]:
 
 
 @rule("application_groups")
-def check_same_lists_on_hosts(cluster: Cluster) -> Iterator[Problem]:
+def check_lists_match_across_hosts(cluster: Cluster) -> Iterator[Problem]:
     """Reject lists that differ between hosts.
 
     Any host's variables may be used to configure applications. A host missing the applications would revoke their logins, and a host
@@ -67,7 +67,7 @@ def check_required_groups(cluster: Cluster) -> Iterator[Problem]:
 
 
 @host_rule("application_host", groups=[GROUP])
-def check_host_group_overlap(host: ClusterHost) -> Iterator[Problem]:
+def check_app_hosts_are_separate(host: ClusterHost) -> Iterator[Problem]:
     """Reject cluster hosts that are also in the unmanaged application group."""
     if both := sorted(host.groups.intersection(GROUPS)):
         yield Problem(

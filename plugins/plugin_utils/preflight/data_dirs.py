@@ -20,7 +20,7 @@ def check_data_directories(host: ClusterHost, facts: HostFacts) -> Iterator[Prob
         return
     version, name = host.platform.postgresql, host.settings.cluster_name
     wanted = posixpath.normpath(host.settings.patroni_data_dir)
-    yield from _check_directory_moved(host, facts, wanted, version)
+    yield from _check_data_dir_unchanged(host, facts, wanted, version)
     for item in facts.postgresql_dirs:
         if item.path == wanted:
             yield from _check_directory_content(host, facts, item, version)
@@ -66,7 +66,7 @@ def _report_version_mismatch(
     )
 
 
-def _check_directory_moved(host: ClusterHost, facts: HostFacts, wanted: str, version: str) -> Iterator[Problem]:
+def _check_data_dir_unchanged(host: ClusterHost, facts: HostFacts, wanted: str, version: str) -> Iterator[Problem]:
     """Report a changed data directory. Patroni would initialize the empty directory as a replica or as a second cluster."""
     known = {item.path: item for item in facts.postgresql_dirs}
     current = known.get(facts.patroni_data_dir)

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from typing import TypeAlias
 
 from ..model.cluster import Cluster, ClusterHost, include_if
-from ..model.facts import AddressConflicts, HostFacts
+from ..model.facts import HostFacts, ResourceConflicts
 from ..model.services import SERVICES, HostPort, Service, list_ports
 from ..model.settings import PORT_PREFIX
 from ..urls import parse_ip_address
@@ -218,7 +218,7 @@ def check_vrrp_peers_in_run(cluster: Cluster) -> Iterator[Problem]:
 
 
 @probed_host_rule("address_in_use", "address_unchecked")
-def check_address_free(host: ClusterHost, facts: HostFacts) -> Iterator[Problem]:
+def check_address_unused(host: ClusterHost, facts: HostFacts) -> Iterator[Problem]:
     """Reject a new host address on which another machine also answers, such as the host that is being replaced."""
     if others := sorted(set(facts.claims.get("address", ())).difference(facts.claims.get("own", ()))):
         yield Problem(
@@ -240,7 +240,7 @@ def check_address_free(host: ClusterHost, facts: HostFacts) -> Iterator[Problem]
 
 
 @rule("vip_in_use", "vip_keepalived")
-def check_vip_free(cluster: Cluster) -> Iterator[Problem]:
+def check_vip_unused(cluster: Cluster) -> Iterator[Problem]:
     """Reject a virtual IP that another machine answers on, and a keepalived that serves someone else."""
     balancers = cluster.list_hosts("balancer")
     claims = {host.name: host.facts.claims for host in balancers if host.facts}
@@ -248,7 +248,7 @@ def check_vip_free(cluster: Cluster) -> Iterator[Problem]:
     # A connection does not show who accepted it, so it counts only if none of our load balancers can have the address.
     is_new = len(claims) == len(balancers) and all(found.get("keepalived") != "managed" for found in claims.values())
     for host in balancers:
-        found, vip = claims.get(host.name, AddressConflicts()), host.settings.cluster_vip
+        found, vip = claims.get(host.name, ResourceConflicts()), host.settings.cluster_vip
         others = ", ".join(sorted(set(found.get("vip", ())) - ours))
         # On a separate network, a load balancer that was not probed may not answer for its cluster address.
         if (

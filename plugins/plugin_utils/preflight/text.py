@@ -18,18 +18,18 @@ from .rule import Problem, rule
 
 
 @rule("invalid_text")
-def check_unsafe_text(cluster: Cluster) -> Iterator[Problem]:
+def check_text_syntax(cluster: Cluster) -> Iterator[Problem]:
     """Reject text that a configuration file, a command or SQL could not represent."""
     for host in cluster.list_hosts():
         grammar = definitions.MEMBER if host.is_in_group("postgresql") else definitions.HOST
         files = (one for name, one in host.controller.invalid_secrets if is_secret_in_use(name, host, cluster))
         for one in chain(
-            find_violations("inventory_hostname", host.name, grammar), find_unsafe_variable_text(host.settings), files
+            find_violations("inventory_hostname", host.name, grammar), find_variable_syntax_errors(host.settings), files
         ):
             yield Problem(one.place, one.found, one.expected, one.remedy, (host.name,))
 
 
-def find_unsafe_variable_text(settings: Settings, prefixes: str | tuple[str, ...] = "") -> Iterator[Violation]:
+def find_variable_syntax_errors(settings: Settings, prefixes: str | tuple[str, ...] = "") -> Iterator[Violation]:
     """Yield the violations in the inventory's variables that have one of the prefixes and can be evaluated."""
     # The default of cluster_zone is the inventory's `zone`.
     for name in sorted({*settings.variables.user_defined_names, "cluster_zone"}):

@@ -127,7 +127,7 @@ def _report_invalid_variables(errors: list[VariableError], problems: list[Proble
 
 def _drop_duplicate_problems(problems: list[Problem]) -> list[Problem]:
     """Keep one problem for a value that violates both its grammar and another rule: the more precise one, or else the other rule's."""
-    names = text.check_unsafe_text.names
+    names = text.check_text_syntax.names
     others = {one.subject for one in problems if one.rule not in names and not one.warning}
     invalid = [one for one in problems if one.rule in names and one.subject not in others]
 

@@ -115,7 +115,7 @@ def test_agent_starts_with_only_its_own_directory(name: str, tmp_path: Path) -> 
     reported = run_python(directory, "--version")
     assert (
         reported.stdout
-        == f"{name} {bundle.read_collection_version()} {layout.compute_program_digest(bundle.build_bundle(name))[:12]}\n"
+        == f"{name} {bundle.read_collection_version()} {layout.compute_helper_digest(bundle.build_bundle(name))[:12]}\n"
     ), reported.stderr
     stubs = tmp_path / "stubs"
     for package in PACKAGES:

@@ -45,7 +45,7 @@ def test_every_rendered_file_is_listed_for_cleanup(language: str) -> None:
 @pytest.mark.parametrize("language", DRIVERS)
 def test_pool_is_the_one_that_the_driver_needs(language: str) -> None:
     seen = json.loads((ROOT / "tests/drivers/results.json").read_text())["drivers"][DRIVERS[language]]["pool"]
-    pool = replace(ORDERS, language=language).select_pool("orderdb")
+    pool = replace(ORDERS, language=language).select_pool_name("orderdb")
     assert pool == {"transaction": "orderdb", "session": "orderdb_session"}[seen]
 
 

@@ -27,7 +27,7 @@ def test_renewal_extends_the_deadline_but_not_the_elapsed_time(fake_clock: FakeC
     fake_clock.sleep(7)
     assert (deadline.elapsed, deadline.remaining, deadline.is_expired) == (7, 0, True)
     assert not deadline.wait_to_retry(1)
-    deadline.renew()
+    deadline.restart()
     assert deadline.wait_to_retry(1)
     assert (deadline.elapsed, deadline.remaining, deadline.is_expired) == (8, 4, False)
 

@@ -42,7 +42,7 @@ SAFE_WRITERS = {
     f"{UTILS}/host/kernel/reconcile.py: write_setting": "/proc/sys and /sys are the kernel's",
     f"{UTILS}/host/apt/probe.py: _create_apt_sandbox": "a private temporary directory",
     "plugins/modules/pgbouncer_pool.py: start_pause_unit": RUN,
-    "plugins/modules/_service_apply.py: install_program_build": "/usr/local/lib/holdfast is root's",
+    "plugins/modules/_service_apply.py: install_helper_build": "/usr/local/lib/holdfast is root's",
     "plugins/modules/_service_apply.py: write_build_files": "/etc and /usr/local are root's",
     "plugins/modules/_run_lock.py: acquire_lock": RUN,
     "roles/patroni/files/patroni_follow.py: replace_private_file": "the program runs as postgres",

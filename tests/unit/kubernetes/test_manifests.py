@@ -198,7 +198,7 @@ def test_unsupported_configuration_is_rejected(desired: Any, said: str) -> None:
     )
 )
 def test_parameters_are_strings_and_exclude_managed_ones(declared: dict[str, Any]) -> None:
-    found, _libraries, left = parameters.classify_parameters(declared)
+    found, _libraries, left = parameters.split_postgresql_parameters(declared)
     assert all(isinstance(value, str) for value in found.values())
     assert not parameters.MANAGED & found.keys()
     assert set(left) | found.keys() >= {name.lower() for name in declared} - {"shared_preload_libraries"}

@@ -44,7 +44,7 @@ def task_vars(tmp_path: Path) -> dict[str, Any]:
 
 def test_endpoints(task_vars: dict[str, Any]) -> None:
     builder = _endpoints.EndpointBuilder(load_cluster(DataLoader(), task_vars))
-    shop, consumer = builder.build_app_endpoints({"names": [], "path": "", "dest": "/out"})
+    shop, consumer = builder.build_applications({"names": [], "path": "", "dest": "/out"})
     assert (shop.postgresql.hosts, shop.postgresql.port, shop.postgresql.password) == (
         ("192.0.2.100",),
         6433,

@@ -30,17 +30,17 @@ OPTIONS = [
 @pytest.mark.parametrize(("name", "option"), OPTIONS)
 def test_text_in_place_of_another_type_is_rejected(name: str, option: dict[str, Any]) -> None:
     text, value = TEXTS[option["type"]]
-    (fault,) = type_checks.find_mismatches(name, text, option)
+    (fault,) = type_checks.find_type_errors(name, text, option)
     assert fault.place == name
     assert f"-e '{{\"{name}\": ...}}'" in fault.remedy
-    assert list(type_checks.find_mismatches(name, value, option)) == []
+    assert list(type_checks.find_type_errors(name, value, option)) == []
 
 
 @pytest.mark.parametrize(("name", "option"), OPTIONS)
 def test_default_has_the_declared_type(name: str, option: dict[str, Any]) -> None:
     default = option.get("default")
     assert (isinstance(default, str) and "{{" in default) or list(
-        type_checks.find_mismatches(name, default, option)
+        type_checks.find_type_errors(name, default, option)
     ) == []
 
 
@@ -73,13 +73,13 @@ def test_ansible_accepts_text_without_converting_it(kind: str) -> None:
     ],
 )
 def test_nested_values_are_checked(value: Any, option: dict[str, Any], places: list[str]) -> None:
-    assert [fault.place for fault in type_checks.find_mismatches("x", value, option)] == places
+    assert [fault.place for fault in type_checks.find_type_errors("x", value, option)] == places
 
 
 def test_preflight_variables_are_converted_by_the_action() -> None:
-    assert list(type_checks.find_mismatches("preflight_details", "true", {"type": "bool"})) == []
+    assert list(type_checks.find_type_errors("preflight_details", "true", {"type": "bool"})) == []
 
 
 def test_possible_secret_is_not_shown() -> None:
-    (fault,) = type_checks.find_mismatches("x", "hunter2hunter2", {"type": "int"}, secret=True)
+    (fault,) = type_checks.find_type_errors("x", "hunter2hunter2", {"type": "int"}, secret=True)
     assert "hunter2" not in str(fault)

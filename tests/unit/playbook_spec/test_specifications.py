@@ -183,7 +183,7 @@ def test_defaults_are_defined_only_in_the_specification(path: Path) -> None:
 def test_options_are_complete(name: str, option: dict[str, Any]) -> None:
     assert option["description"].endswith(".")
     assert option.get("default") is None or values.convert_option(name, option["default"], option) == option["default"]
-    assert list(type_checks.find_mismatches(name, option.get("default"), option)) == []
+    assert list(type_checks.find_type_errors(name, option.get("default"), option)) == []
 
 
 def test_shared_options_have_one_definition() -> None:

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 from ansible_collections.holdfast.persistence.plugins.action._service import (
-    add_agent_arguments,
+    add_helper_arguments,
     flatten_enabled_entries,
 )
 from ansible_collections.holdfast.persistence.plugins.module_utils.errors import OperationError
@@ -19,7 +19,7 @@ FOLLOW_FILES = ["/etc/systemd/system/patroni-follow.service", "/etc/holdfast/pat
 
 def arguments(program: dict[str, Any]) -> dict[str, list[Any]]:
     found: dict[str, list[Any]] = {name: [] for name in ("programs", "files", "units", "absent_units", "absent_paths")}
-    add_agent_arguments(found, program)
+    add_helper_arguments(found, program)
     return found
 
 

@@ -52,7 +52,7 @@ def _run(library: Path) -> Run:
 
     def run(files: dict[str, str], check_mode: bool = False, name: str = "example") -> dict[str, Any]:
         params = {**EMPTY, "programs": [{"name": name, "files": files}]}
-        return service_apply.reconcile_programs(SimpleNamespace(params=params, check_mode=check_mode))  # type: ignore[arg-type]
+        return service_apply.reconcile_helpers(SimpleNamespace(params=params, check_mode=check_mode))  # type: ignore[arg-type]
 
     return run
 

@@ -416,7 +416,7 @@ class _ShardRestorer:
             self._note.publish(self.state.keys)
             if now or self._next_save.is_expired:
                 self._session.state_file.save(self.state)
-                self._next_save.renew()
+                self._next_save.restart()
 
     def _restore_shard_unless_stopped(self, shard: BackupShard) -> None:
         try:

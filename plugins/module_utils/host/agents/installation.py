@@ -15,7 +15,7 @@ FILE_MODE = 0o644
 
 
 @dataclass(frozen=True)
-class InstalledProgram:
+class InstalledHelper:
     """The installation directory of an agent or command.
 
     `files` is keyed by relative path and excludes bytecode. `unused_builds` lists sibling entries, such as those left by an interrupted
@@ -29,7 +29,7 @@ class InstalledProgram:
 
 
 @dataclass(frozen=True)
-class ProgramStatus:
+class HelperStatus:
     """The state of an installed agent or command compared with the version in the collection.
 
     `state` is `current`, `missing`, `outdated` (an intact but different build) or `altered` (modified after installation).
@@ -49,7 +49,7 @@ def build_desired_file(path: str, relative: str, content: str) -> DesiredFileSta
 
 
 def find_file_differences(
-    path: str, requested: Mapping[str, str], build: InstalledProgram
+    path: str, requested: Mapping[str, str], build: InstalledHelper
 ) -> dict[str, tuple[str, ...]]:
     """Return the differences for each file, including unexpected files, keyed by relative path."""
     found = {
@@ -62,8 +62,8 @@ def find_file_differences(
     return {relative: reasons for relative, reasons in sorted(found.items()) if reasons}
 
 
-def summarize_program(build: InstalledProgram) -> dict[str, Any]:
-    """Summarize a build for compare_installed_program(), without the source code.
+def summarize_installed_helper(build: InstalledHelper) -> dict[str, Any]:
+    """Summarize a build for compare_installed_helper(), without the source code.
 
     `version` is the content of VERSION. `whole` is true if the files match its digest and have the expected ownership and mode.
     Otherwise, `files` lists the digest, owner, group and mode of each file.
@@ -82,27 +82,25 @@ def _compute_digest(content: bytes) -> str:
     return hashlib.sha256(content).hexdigest()
 
 
-def compare_installed_program(
+def compare_installed_helper(
     name: str, path: str, requested: Mapping[str, str], summary: Mapping[str, Any]
-) -> ProgramStatus:
-    """Compare an installed program with the version in the collection. `summary` is the result of summarize_program()."""
+) -> HelperStatus:
+    """Compare an installed helper with the version in the collection. `summary` is the result of summarize_installed_helper()."""
     wanted, version = requested[VERSION].strip(), summary["version"]
     if not summary["exists"]:
-        return ProgramStatus(name, "missing", "", wanted, f"{path} is missing")
+        return HelperStatus(name, "missing", "", wanted, f"{path} is missing")
     if summary["whole"]:
-        return ProgramStatus(
-            name, "current" if version == wanted else "outdated", version, wanted, f"version {version}"
-        )
+        return HelperStatus(name, "current" if version == wanted else "outdated", version, wanted, f"version {version}")
     digests = {relative: _compute_digest(content.encode()) for relative, content in requested.items()}
     files = {
         each: ActualFileState("file", digest.encode(), *more) for each, (digest, *more) in summary["files"].items()
     }
-    differing = find_file_differences(path, digests, InstalledProgram(files=files))
+    differing = find_file_differences(path, digests, InstalledHelper(files=files))
     named = ", ".join(f"{relative} {' and '.join(reasons)}" for relative, reasons in differing.items())
-    return ProgramStatus(name, "altered", version, wanted, f"{path}: {named}")
+    return HelperStatus(name, "altered", version, wanted, f"{path}: {named}")
 
 
-def format_program_diff(path: str, requested: Mapping[str, str], build: InstalledProgram) -> str:
+def format_helper_diff(path: str, requested: Mapping[str, str], build: InstalledHelper) -> str:
     """Return a unified diff between the installed and desired builds."""
     lines = []
     for relative, reasons in find_file_differences(path, requested, build).items():

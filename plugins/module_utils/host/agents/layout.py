@@ -64,7 +64,7 @@ def render_launcher_script(name: str) -> str:
     return LAUNCHER_TEMPLATE.format(name=name, words=build_start_command(name))
 
 
-def compute_program_digest(files: Mapping[str, str]) -> str:
+def compute_helper_digest(files: Mapping[str, str]) -> str:
     """Return a digest of a program's relative paths and file contents, excluding VERSION."""
     found = hashlib.sha256()
     for path, content in sorted(files.items()):
@@ -75,4 +75,4 @@ def compute_program_digest(files: Mapping[str, str]) -> str:
 
 def render_version_file(version: str, files: Mapping[str, str]) -> str:
     """Return the contents of VERSION: the collection version and a digest that identifies the build."""
-    return f"{version} {compute_program_digest(files)[:12]}\n"
+    return f"{version} {compute_helper_digest(files)[:12]}\n"

@@ -7,13 +7,13 @@ import os
 
 from ..files.observe import read_actual_file_state
 from ..files.state import ActualFileState
-from .installation import InstalledProgram
+from .installation import InstalledHelper
 from .layout import DIRECTORY, get_install_path
 
 BYTECODE_DIRECTORY = "__pycache__"
 
 
-def read_installed_program(name: str) -> InstalledProgram:
+def read_installed_helper(name: str) -> InstalledHelper:
     """Return the installed build of an agent or command."""
     path = get_install_path(name)
     target = os.readlink(path) if os.path.islink(path) else ""
@@ -23,15 +23,15 @@ def read_installed_program(name: str) -> InstalledProgram:
     )
     others = tuple(entry for entry in builds if entry != target)
     if os.path.lexists(path) and not target:
-        return InstalledProgram(
+        return InstalledHelper(
             unused_builds=others, blocker=f"{path} is not a symbolic link and must be moved or deleted"
         )
     if target not in builds:
-        return InstalledProgram(unused_builds=others)
-    return InstalledProgram(exists=True, files=read_program_files(path), unused_builds=others)
+        return InstalledHelper(unused_builds=others)
+    return InstalledHelper(exists=True, files=read_helper_files(path), unused_builds=others)
 
 
-def read_program_files(path: str) -> dict[str, ActualFileState]:
+def read_helper_files(path: str) -> dict[str, ActualFileState]:
     """Return the files in a build, keyed by relative path, excluding bytecode."""
     found: dict[str, ActualFileState] = {}
     for directory, directories, names in os.walk(path):

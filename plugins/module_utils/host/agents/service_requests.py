@@ -18,7 +18,7 @@ from ...bytecode import create_private_directory
 from ..files.content import read_text, replace_file
 from ..files.observe import read_actual_file_state
 from ..files.reconcile import END_OF_CONTENT
-from .observe import read_installed_program
+from .observe import read_installed_helper
 
 # Only root can create entries in /run, and a reboot empties it.
 DIRECTORY = "/run/holdfast-requests"
@@ -52,7 +52,7 @@ def load_saved_module_params() -> Iterator[dict[str, Any]]:
         try:
             saved = json.loads(read_text(os.path.join(DIRECTORY, name)))
             files = [_load_file_content(file) for file in saved["files"]]
-            programs = [_load_program_files(program) for program in saved["programs"]]
+            programs = [_load_helper_files(program) for program in saved["programs"]]
         except (OSError, LookupError, ValueError):
             continue
         yield {**saved, "files": files, "programs": programs}
@@ -68,8 +68,8 @@ def _load_file_content(file: dict[str, Any]) -> dict[str, Any]:
     }
 
 
-def _load_program_files(program: dict[str, Any]) -> dict[str, Any]:
-    found = {path: file.content.decode() for path, file in read_installed_program(program["name"]).files.items()}
+def _load_helper_files(program: dict[str, Any]) -> dict[str, Any]:
+    found = {path: file.content.decode() for path, file in read_installed_helper(program["name"]).files.items()}
     return {**program, "files": _require_matching_digest(found, program["files"])}
 
 

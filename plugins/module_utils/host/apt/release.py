@@ -18,10 +18,10 @@ _FIELD = re.compile(r"^([A-Za-z-]+):(.*)$")
 
 @dataclass(frozen=True)
 class RewrittenSource:
-    """A rewritten source file. `foreign` lists third-party suites that contain the old codename."""
+    """A rewritten source file. `third_party_suites` lists third-party suites that contain the old codename."""
 
     text: str
-    foreign: tuple[str, ...] = ()
+    third_party_suites: tuple[str, ...] = ()
 
 
 def rewrite_release_suites(text: str, name: str, former: str, release: str) -> RewrittenSource:

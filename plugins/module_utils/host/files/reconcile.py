@@ -64,7 +64,7 @@ def apply_desired_file(desired: DesiredFileState, difference: FileDifference, va
     create_directories(os.path.dirname(desired.path))
     if desired.content is None:
         _create_directory(desired, user, group)
-    elif difference.rewrite:
+    elif difference.needs_rewrite:
         replace_file(desired.path, desired.content, mode=desired.mode, uid=user, gid=group, validate=validate)
     else:
         set_permissions(desired.path, mode=desired.mode, uid=user, gid=group)

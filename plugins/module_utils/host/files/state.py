@@ -35,7 +35,7 @@ class FileDifference:
     """A required change. `reasons` describes each difference; `blocker`, if set, explains why the change is impossible."""
 
     reasons: tuple[str, ...] = ()
-    rewrite: bool = False
+    needs_rewrite: bool = False
     blocker: str = ""
 
     def __bool__(self) -> bool:
@@ -57,7 +57,7 @@ def compare_file_states(desired: DesiredFileState, actual: ActualFileState) -> F
     """Return the differences between the actual and desired state."""
     expected = "directory" if desired.content is None else "file"
     if actual.kind == "missing":
-        return FileDifference(("is missing",), rewrite=True)
+        return FileDifference(("is missing",), needs_rewrite=True)
     if actual.kind != expected and not (expected == "file" and actual.kind == "other"):
         labels = {"file": "file", "directory": "directory", "other": "symlink or special file"}
         return FileDifference(
@@ -77,7 +77,7 @@ def compare_file_states(desired: DesiredFileState, actual: ActualFileState) -> F
 def format_file_diff(desired: DesiredFileState, actual: ActualFileState, difference: FileDifference) -> str:
     """Return a summary of the changes, followed by a unified diff unless the file is sensitive."""
     lines = [f"# {desired.path} {reason}\n" for reason in difference.reasons]
-    if desired.content is not None and difference.rewrite and not desired.sensitive:
+    if desired.content is not None and difference.needs_rewrite and not desired.sensitive:
         before = actual.content.decode(errors="replace").splitlines(keepends=True)
         after = desired.content.splitlines(keepends=True)
         name = desired.path if actual.kind == "file" else "/dev/null"

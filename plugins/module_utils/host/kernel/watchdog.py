@@ -16,7 +16,7 @@ from ..files.content import read_text
 DEFAULT_DEVICE = "/dev/watchdog"
 
 
-def inspect_device(device: str) -> dict[str, Any]:
+def inspect_watchdog(device: str) -> dict[str, Any]:
     """Return `present`, and for a missing device `softdog`: whether loading that module would provide it.
 
     A device that is present has `owner`, `holder` (the name of the process that has it open, if any) and `nowayout`.

@@ -43,7 +43,7 @@ class OperationProgress:
     note: str = ""
 
     @property
-    def rate(self) -> float:
+    def average_rate(self) -> float:
         """Average units completed per second in this run."""
         moving = self.seconds - self.quiet
         return max(0.0, self.done - self.first) / moving if moving > 0 else 0.0
@@ -51,16 +51,22 @@ class OperationProgress:
     @property
     def seconds_left(self) -> float | None:
         """Estimated seconds remaining at the average rate, or None if the total or rate is unknown."""
-        left = max(0.0, (self.total - self.done) / self.rate - self.quiet) if self.total and self.rate else math.inf
+        left = (
+            max(0.0, (self.total - self.done) / self.average_rate - self.quiet)
+            if self.total and self.average_rate
+            else math.inf
+        )
         return left if math.isfinite(left) else None
 
     @property
     def summary_line(self) -> str:
         """A one-line summary, such as `Moving slots: 1,204 of 5,461 slots (22 %), 43 slots/s, 1 min 39 s left`."""
         parts = [self._format_done_of_total()] if self.done or self.total else []
-        if self.rate and self.unit != PERCENT:
+        if self.average_rate and self.unit != PERCENT:
             parts.append(
-                f"{self._format_amount(self.rate)}/s" if self.unit == BYTES else f"{self.rate:,.0f} {self.unit}/s"
+                f"{self._format_amount(self.average_rate)}/s"
+                if self.unit == BYTES
+                else f"{self.average_rate:,.0f} {self.unit}/s"
             )
         left = self.seconds_left
         parts.append(

@@ -48,7 +48,7 @@ class ProgressFile:
                 self._path = path
                 try_lock(self._descriptor, WRITE_SECONDS)
                 break
-        self._write()
+        self._write_progress()
         return self
 
     def __exit__(self, *_details: object) -> None:
@@ -62,9 +62,9 @@ class ProgressFile:
         """Update the progress, writing at most once per second."""
         self._content.update(done=done, note=note, **({} if total is None else {"total": total}))
         if time.time() - self._written >= WRITE_SECONDS:
-            self._write()
+            self._write_progress()
 
-    def _write(self) -> None:
+    def _write_progress(self) -> None:
         self._written = time.time()
         if self._descriptor >= 0:
             text = json.dumps({**self._content, "begun": self._begun, "time": self._written}) + "\n"

@@ -29,7 +29,7 @@ from .unit_files import (
     needs_daemon_reload,
     read_file_fingerprint,
     read_loaded_digests,
-    resolve_symlinks,
+    resolve_unit_file_symlinks,
     write_loaded_digests,
 )
 
@@ -51,7 +51,7 @@ class UnitController:
         """Read the unit status in a single call. Raises OperationError if systemd does not respond."""
         return read_unit_statuses(self._module, [self._name])[self._name]
 
-    def run_takeover_command(self, command: list[str]) -> None:
+    def run_restart_command(self, command: list[str]) -> None:
         """Run a command that replaces the running process. Raises OperationError on failure."""
         code, out, err = self._run_command(command)
         if code != 0:
@@ -99,7 +99,9 @@ def read_unit_statuses(module: AnsibleModule, names: Sequence[str]) -> dict[str,
         raise OperationError(
             f"{', '.join(names)}: systemctl show failed: {err.strip()}", "Check that systemd is running on this host."
         )
-    return {name: resolve_symlinks(parse_unit_status(text, *now)) for name, text in zip(names, texts, strict=True)}
+    return {
+        name: resolve_unit_file_symlinks(parse_unit_status(text, *now)) for name, text in zip(names, texts, strict=True)
+    }
 
 
 def daemon_reload_if_not_found(systemd: UnitController, status: UnitStatus, check_mode: bool) -> UnitStatus:
@@ -126,7 +128,7 @@ def apply_unit_plan(systemd: UnitController, desired: DesiredUnit, plan: UnitPla
         actions = [action for action in actions if action != "daemon_reload"]
     for action in actions:
         if action == "restart" and desired.restart_by and status.is_running:
-            systemd.run_takeover_command(list(desired.restart_by))
+            systemd.run_restart_command(list(desired.restart_by))
         else:
             systemd.run_systemctl_action(action, desired.no_block)
     started = bool({"start", "restart", "wait"} & set(actions)) and not desired.no_block
@@ -134,7 +136,7 @@ def apply_unit_plan(systemd: UnitController, desired: DesiredUnit, plan: UnitPla
     if started and after.unit_type in {"simple", "exec", "idle"}:
         sleep(SETTLE_SECONDS)
         after = systemd.read_status()
-    if started and not after.is_running and not (after.active_state == "inactive" and _is_inactive_acceptable(after)):
+    if started and not after.is_running and not (after.active_state == "inactive" and _is_expected_to_exit(after)):
         raise systemd.build_error_with_journal(
             f"the unit is {after.active_state} ({after.sub_state}) after being started"
         )
@@ -160,7 +162,7 @@ def is_start_queued(plan: UnitPlan, before: UnitStatus, after: UnitStatus) -> bo
     return bool({"start", "restart"} & set(plan.actions)) and after.invocation_id == before.invocation_id
 
 
-def _is_inactive_acceptable(status: UnitStatus) -> bool:
+def _is_expected_to_exit(status: UnitStatus) -> bool:
     return status.condition_failed or status.unit_type == "oneshot"
 
 
@@ -225,7 +227,7 @@ def reconcile_unit(
     after = before
     if not module.check_mode and set(defer) & set(plan.actions):
         return {
-            **build_module_result(UnitPlan(), before, after, takes_over=False),
+            **build_unit_result(UnitPlan(), before, after, takes_over=False),
             "deferred": True,
             "is_settled": False,
         }
@@ -236,10 +238,10 @@ def reconcile_unit(
         if not (desired.no_block and is_start_queued(plan, before, after)):
             write_loaded_digests(desired.name, build_loaded_digests(desired, after, files, record))
     is_settled = not plan.actions and record == build_loaded_digests(desired, before, files, record)
-    return {**build_module_result(plan, before, after, takes_over=bool(desired.restart_by)), "is_settled": is_settled}
+    return {**build_unit_result(plan, before, after, takes_over=bool(desired.restart_by)), "is_settled": is_settled}
 
 
-def build_module_result(plan: UnitPlan, before: UnitStatus, after: UnitStatus, takes_over: bool) -> dict[str, object]:
+def build_unit_result(plan: UnitPlan, before: UnitStatus, after: UnitStatus, takes_over: bool) -> dict[str, object]:
     """Build the module result. A start skipped because of a unit condition does not count as a change."""
     skipped = after.condition_failed and after.active_state == "inactive"
     actions = tuple(action for action in plan.actions if not (skipped and action == "start"))

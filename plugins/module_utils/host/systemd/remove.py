@@ -29,7 +29,7 @@ def read_unit_states(module: AnsibleModule, names: list[str]) -> list[UnitState]
     return [found[name] for name in names if name in found]
 
 
-def is_path_removable(path: str) -> bool:
+def has_content_to_remove(path: str) -> bool:
     """Return whether the path exists and is not an empty mount point."""
     if not os.path.lexists(path):
         return False
@@ -95,7 +95,7 @@ def remove_units_and_paths(module: AnsibleModule, names: list[str], wanted: list
     """Stop and disable units, delete paths and return `changed` and `diff`. Raises OperationError and OSError."""
     checked = validate_removal_paths(wanted, [mount.path for mount in mounts.read_mounts()]) if wanted else []
     units = [unit for unit in read_unit_states(module, names) if unit.load != "not-found" or unit.is_running]
-    paths = [path for path in checked if is_path_removable(path)]
+    paths = [path for path in checked if has_content_to_remove(path)]
     before = format_removal_diff(units, {path: count_files_and_bytes(path) for path in paths}) if module._diff else ""
     if not module.check_mode:
         stop_units_and_delete_paths(module, units, paths)

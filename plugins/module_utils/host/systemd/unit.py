@@ -190,10 +190,10 @@ def has_unloaded_files(status: UnitStatus, fragments: Sequence[str], drop_ins: S
         return False
     if fragments and fragments[0] != status.fragment:
         return True
-    return any(path not in status.drop_ins for path in drop_shadowed_paths(drop_ins))
+    return any(path not in status.drop_ins for path in exclude_overridden_drop_ins(drop_ins))
 
 
-def drop_shadowed_paths(paths: Sequence[str]) -> list[str]:
+def exclude_overridden_drop_ins(paths: Sequence[str]) -> list[str]:
     """Filter out paths that are shadowed by an earlier path with the same file name."""
     found: dict[str, str] = {}
     for path in paths:

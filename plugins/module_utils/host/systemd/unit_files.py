@@ -36,7 +36,7 @@ def find_unit_files(name: str) -> tuple[list[str], list[str]]:
     return fragments, [path for path in drop_ins if path != os.devnull]
 
 
-def resolve_symlinks(status: UnitStatus) -> UnitStatus:
+def resolve_unit_file_symlinks(status: UnitStatus) -> UnitStatus:
     """Return the unit status with symlinks in its paths resolved."""
     return replace(
         status,

@@ -58,7 +58,7 @@ HOST_METRICS = {
     "holdfast_postgresql_statement_seconds_total": Family(
         "Total execution time per statement (top ten only).",
         ("database", "user", "queryid"),
-        counts=True,
+        is_counter=True,
     ),
     "holdfast_postgresql_blocked_sessions": Family("Number of sessions waiting for a lock."),
     "holdfast_postgresql_oldest_transaction_seconds": Family("Age of the oldest open transaction."),
@@ -92,6 +92,6 @@ HOST_METRICS = {
         "Whether the last RDB snapshot and the last AOF write succeeded.", ("port",)
     ),
     "holdfast_valkey_rejected_connections_total": Family(
-        "Number of connections rejected because the Valkey maxclients limit was reached.", ("port",), counts=True
+        "Number of connections rejected because the Valkey maxclients limit was reached.", ("port",), is_counter=True
     ),
 }

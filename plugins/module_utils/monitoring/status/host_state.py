@@ -46,7 +46,7 @@ def gather_host_state(options: Mapping[str, Any]) -> dict[str, Any]:
 
 def _read_watchdog_state(device: str) -> str:
     """Patroni arms the watchdog only while it holds the leader lock."""
-    found = watchdog.inspect_device(device)
+    found = watchdog.inspect_watchdog(device)
     if found.get("holder") == "patroni":
         return "armed"
     return "ready" if found.get("owner") == "postgres" and not found["holder"] else "unavailable"

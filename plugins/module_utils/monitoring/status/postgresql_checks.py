@@ -72,7 +72,7 @@ def check_local_server(options: Mapping[str, Any]) -> list[Finding]:
         databases = connection.fetch_column(DATABASES)
     if undeclared := sorted(logins - {*options["users"], *reserved_users.POSTGRESQL}):
         remedy = "Add the users to patroni_users, or declare them with `state: absent` to remove them."
-        found = f"{_join_truncated(undeclared)} can log in"
+        found = f"{_join_first_names(undeclared)} can log in"
         findings.append(Finding("undeclared_logins", "info", "PostgreSQL", found, "declared users", remedy))
     # A connection to the template would delay CREATE DATABASE.
     for database in (name for name in databases if name != "template1"):
@@ -137,21 +137,21 @@ def check_setting_drift(
 
 def _check_table_health(connection: Connection, where: str) -> Iterator[Finding]:
     if names := [row["name"] for row in connection.query(UNLOGGED_TABLES)]:
-        found = f"unlogged tables, which are emptied on every switchover or failover: {_join_truncated(names)}"
+        found = f"unlogged tables, which are emptied on every switchover or failover: {_join_first_names(names)}"
         remedy = "Run ALTER TABLE ... SET LOGGED if the data must survive a failover."
         yield Finding("unlogged_tables", "warning", where, found, "logged tables", remedy)
     if names := [row["name"] for row in connection.query(KEYLESS_TABLES)]:
-        found = f"published tables on which UPDATE and DELETE fail: {_join_truncated(names)}"
+        found = f"published tables on which UPDATE and DELETE fail: {_join_first_names(names)}"
         remedy = "Add a primary key, or set REPLICA IDENTITY FULL."
         yield Finding(
             "replica_identity", "warning", where, found, "a replica identity for every published table", remedy
         )
     sorted_objects = connection.query(COLLATED_OBJECTS)[0]["sorted"] if connection.query(HAS_OUTDATED) else []
     if names := [item["name"] for item in sorted_objects if item["outdated"]]:
-        found = f"objects built with an earlier collation version: {_join_truncated(names)}"
+        found = f"objects built with an earlier collation version: {_join_first_names(names)}"
         remedy = "REINDEX the affected objects, then refresh the collation version. See docs/runbooks/drift.md."
         yield Finding("collation_version", "warning", where, found, "the version of the installed library", remedy)
 
 
-def _join_truncated(names: Sequence[str]) -> str:
+def _join_first_names(names: Sequence[str]) -> str:
     return ", ".join(names[:MAX_LISTED]) + (f" and {len(names) - MAX_LISTED} more" if len(names) > MAX_LISTED else "")

@@ -88,7 +88,7 @@ def _build_backup_query() -> StatusQuery:
         host = context.load_backup_context(options["config"])
         report = overview.build_report(host, deep=False)
         record = read_text(f"{host.backup_dir}/{STATE_FILE}") if host.backup_dir else ""
-        unfinished = map(finding_to_dict, unfinished_operations.check_valkey_restore(record))
+        unfinished = map(finding_to_dict, unfinished_operations.check_valkey_restore_finished(record))
         return {**report, "findings": [*report["findings"], *unfinished]}
 
     return StatusQuery(execute, {"config": {"type": "path", "default": context.CONFIG}})
@@ -105,11 +105,11 @@ def _build_destinations_query() -> StatusQuery:
 
 def _build_programs_query() -> StatusQuery:
     from ...host.agents import installation
-    from ...host.agents.observe import read_installed_program
+    from ...host.agents.observe import read_installed_helper
 
     return StatusQuery(
         lambda options: {
-            name: installation.summarize_program(read_installed_program(name)) for name in options["names"]
+            name: installation.summarize_installed_helper(read_installed_helper(name)) for name in options["names"]
         },
         {"names": {"type": "list", "elements": "str", "required": True}},
     )

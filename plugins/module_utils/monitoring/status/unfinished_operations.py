@@ -51,7 +51,7 @@ def check_unfinished_operations(
             yield _build_unfinished_finding(", ".join(names), operation, command)
 
 
-def check_valkey_restore(record: str) -> Iterator[Finding]:
+def check_valkey_restore_finished(record: str) -> Iterator[Finding]:
     """Yield a finding if the text of the Valkey restore's state file, which may be empty, shows that it is unfinished."""
     try:
         state = valkey.parse_state(json.loads(record)) if record else None

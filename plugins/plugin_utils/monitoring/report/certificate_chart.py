@@ -14,7 +14,7 @@ MAX_DAYS = 3660
 MARKS = ((0, "expired"), (7, "7 days"), (30, "30 days"), (90, "90 days"), (365, "1 year"), (3650, "10 years"))
 
 
-def log_scale_days(days: float) -> float:
+def days_to_log_scale(days: float) -> float:
     """Map days to a logarithmic scale from 0 to 1, on which the first month covers about half the range."""
     return math.log1p(min(max(days, 0), MAX_DAYS)) / math.log1p(MAX_DAYS)
 
@@ -28,7 +28,7 @@ def draw_chart(model: Mapping[str, Any], width: float, warning: int = 30) -> Cha
     plot_width = width - left - 40
 
     def days_to_x(days: float) -> float:
-        return left + 12 + log_scale_days(days) * plot_width
+        return left + 12 + days_to_log_scale(days) * plot_width
 
     bottom = len(hosts) * LANE
     shapes = [

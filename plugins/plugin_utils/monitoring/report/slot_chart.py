@@ -25,7 +25,7 @@ class HashSlotRange:
     owners: tuple[str, ...]
 
     @property
-    def count(self) -> int:
+    def slot_count(self) -> int:
         """Number of slots."""
         return self.last - self.first + 1
 
@@ -56,10 +56,10 @@ def draw_chart(model: Mapping[str, Any], width: float) -> Chart | None:
     slot_width = width / SLOT_COUNT
     shapes = []
     for segment in found:
-        x, wide = segment.first * slot_width, segment.count * slot_width
+        x, wide = segment.first * slot_width, segment.slot_count * slot_width
         name = " and ".join(segment.owners) or "unassigned"
         css_class = f"shade{owners.index(segment.owners[0]) % SHADES}" if len(segment.owners) == 1 else "hole"
-        tooltip = f"{segment.first}-{segment.last} ({segment.count} slots): {name}"
+        tooltip = f"{segment.first}-{segment.last} ({segment.slot_count} slots): {name}"
         shapes.append(
             draw_box(
                 x,
@@ -82,6 +82,6 @@ def draw_chart(model: Mapping[str, Any], width: float) -> Chart | None:
             draw_path([(slot * slot_width, BAR), (slot * slot_width, BAR + 5)], "grid"),
             draw_text(slot * slot_width, BAR + 18, f"{slot:,}", "small muted", anchor=anchor, size=11),
         ]
-    missing = sum(segment.count for segment in found if not segment.owners)
+    missing = sum(segment.slot_count for segment in found if not segment.owners)
     label = f"Valkey slots: {len(owners)} owners, {missing} slots unassigned."
     return Chart(width, BAR + AXIS, label, tuple(shapes))

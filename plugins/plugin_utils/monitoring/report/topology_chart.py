@@ -72,7 +72,7 @@ def _is_leader(member: StatusData) -> bool:
 def _list_service_lines(model: StatusData, host: StatusData, member: StatusData | None) -> Iterator[ServiceStatusLine]:
     name = host["name"]
     if member:
-        yield _describe_postgresql(member)
+        yield _describe_postgresql_member(member)
     etcd = model["etcd"] or {"members": [], "leader": ""}
     for one in etcd["members"]:
         if one["name"] == name:
@@ -84,7 +84,7 @@ def _list_service_lines(model: StatusData, host: StatusData, member: StatusData 
     hosts = {node["id"]: node["host"] for node in valkey}
     for node in sorted(valkey, key=lambda node: node["port"]):
         if node["host"] == name:
-            yield _describe_valkey(node, hosts)
+            yield _describe_valkey_node(node, hosts)
     for route in model["routing"]:
         if route["balancer"] == name:
             to = ", ".join(route["routes"]["read_write"]) if not route["error"] else ""
@@ -101,7 +101,7 @@ def _list_service_lines(model: StatusData, host: StatusData, member: StatusData 
             yield ServiceStatusLine(FAILED, f"{unit['name'].removesuffix('.service')} {unit['state']}")
 
 
-def _describe_postgresql(member: StatusData) -> ServiceStatusLine:
+def _describe_postgresql_member(member: StatusData) -> ServiceStatusLine:
     if _is_leader(member):
         return ServiceStatusLine(
             LEADER, "PostgreSQL primary" if member["role"] == "leader" else "PostgreSQL standby leader"
@@ -113,7 +113,7 @@ def _describe_postgresql(member: StatusData) -> ServiceStatusLine:
     )
 
 
-def _describe_valkey(node: StatusData, hosts: Mapping[str, str]) -> ServiceStatusLine:
+def _describe_valkey_node(node: StatusData, hosts: Mapping[str, str]) -> ServiceStatusLine:
     if node["error"]:
         return ServiceStatusLine(FAILED, f"Valkey {node['port']}: no response")
     if node["role"] == "replica":
@@ -174,7 +174,7 @@ def draw_host_cards(found: Sequence[HostCard], width: float) -> Chart:
             row, gutter, column, tops[band] + (BUS if streams else 0), height - (BUS if streams else 0) - PAD
         )
         for cell in row:
-            card_top = tops[band] + (BUS if streams else 0) + _measure_zone_label([cell.card for cell in row])
+            card_top = tops[band] + (BUS if streams else 0) + _get_zone_label_height([cell.card for cell in row])
             x = gutter + cell.column * column + PAD / 2 + 4
             shapes += _draw_host_card(
                 cell.card, x, card_top, column - PAD - 8, tops[band] + height - PAD - 8 - card_top
@@ -184,13 +184,13 @@ def draw_host_cards(found: Sequence[HostCard], width: float) -> Chart:
     return Chart(width, max(top, 1.0), _describe_topology(found), tuple(shapes))
 
 
-def _measure_zone_label(row: Sequence[HostCard]) -> float:
+def _get_zone_label_height(row: Sequence[HostCard]) -> float:
     return ZONE if any(host_card.zone for host_card in row) else 8.0
 
 
 def _measure_row_height(row: Sequence[HostCard], streams: bool) -> float:
     lines = max((len(host_card.lines) + bool(host_card.error) for host_card in row), default=0)
-    return (BUS if streams else 0) + _measure_zone_label(row) + TITLE + lines * ROW + 8 + PAD + 8
+    return (BUS if streams else 0) + _get_zone_label_height(row) + TITLE + lines * ROW + 8 + PAD + 8
 
 
 def _draw_zone_frames(
@@ -242,7 +242,7 @@ def _draw_replication_arrows(
 
     def get_card_top(cell: GridCell) -> float:
         row = [other.card for other in grid if other.band == cell.band]
-        return tops[cell.band] + BUS + _measure_zone_label(row)
+        return tops[cell.band] + BUS + _get_zone_label_height(row)
 
     origin = (get_center_x(leader), get_connector_y(leader.band))
     yield draw_path([(get_center_x(leader), get_card_top(leader)), origin], "stream")

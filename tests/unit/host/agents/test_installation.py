@@ -18,24 +18,26 @@ def build_files(version: str = "0.2.0", text: str = "one") -> dict[str, str]:
     return {**files, layout.VERSION: layout.render_version_file(version, files)}
 
 
-def install(files: Mapping[str, str], owner: str = "root", mode: int = 0o644) -> installation.InstalledProgram:
+def install(files: Mapping[str, str], owner: str = "root", mode: int = 0o644) -> installation.InstalledHelper:
     """A build of these files."""
-    return installation.InstalledProgram(
+    return installation.InstalledHelper(
         True, {path: ActualFileState("file", text.encode(), owner, owner, mode) for path, text in files.items()}
     )
 
 
-def compare(build: installation.InstalledProgram) -> installation.ProgramStatus:
-    return installation.compare_installed_program("example", PATH, build_files(), installation.summarize_program(build))
+def compare(build: installation.InstalledHelper) -> installation.HelperStatus:
+    return installation.compare_installed_helper(
+        "example", PATH, build_files(), installation.summarize_installed_helper(build)
+    )
 
 
 def test_matching_build_is_current() -> None:
     assert compare(install(build_files())).state == "current"
-    assert installation.format_program_diff(PATH, build_files(), install(build_files())) == ""
+    assert installation.format_helper_diff(PATH, build_files(), install(build_files())) == ""
 
 
 def test_absent_build_is_missing() -> None:
-    found = compare(installation.InstalledProgram())
+    found = compare(installation.InstalledHelper())
     assert (found.state, found.version, found.found) == ("missing", "", f"{PATH} is missing")
 
 
@@ -65,15 +67,15 @@ def test_intact_build_of_another_version_is_outdated(other: dict[str, str]) -> N
         (install(build_files(), mode=0o666), "example.py has mode 0666, not 0644"),
     ],
 )
-def test_modified_build_is_altered(build: installation.InstalledProgram, said: str) -> None:
+def test_modified_build_is_altered(build: installation.InstalledHelper, said: str) -> None:
     found = compare(build)
     assert found.state == "altered"
     assert said in found.found
-    assert installation.format_program_diff(PATH, build_files(), build) != ""
+    assert installation.format_helper_diff(PATH, build_files(), build) != ""
 
 
 def test_digest_distinguishes_names_from_contents() -> None:
-    assert layout.compute_program_digest({"a": "bc"}) != layout.compute_program_digest({"ab": "c"})
-    assert layout.compute_program_digest({"a": "b", "VERSION": "1"}) == layout.compute_program_digest(
+    assert layout.compute_helper_digest({"a": "bc"}) != layout.compute_helper_digest({"ab": "c"})
+    assert layout.compute_helper_digest({"a": "b", "VERSION": "1"}) == layout.compute_helper_digest(
         {"a": "b", "VERSION": "2"}
     )

@@ -43,7 +43,7 @@ def test_one_line_sources_change_only_their_suites() -> None:
     ]
     assert moved.text.startswith("# deb http://mirror.example/debian bookworm main\n")
     assert "keyrings/bookworm.gpg" in moved.text
-    assert moved.foreign == ()
+    assert moved.third_party_suites == ()
 
 
 def test_disabled_stanzas_and_other_fields_are_unchanged() -> None:
@@ -63,7 +63,7 @@ def test_disabled_stanzas_and_other_fields_are_unchanged() -> None:
 )
 def test_third_party_suites_are_reported_and_unchanged(name: str, text: str) -> None:
     moved = rewrite_release_suites(text, name, "bookworm", "trixie")
-    assert (moved.text, moved.foreign) == (text, ("bookworm-vendor",))
+    assert (moved.text, moved.third_party_suites) == (text, ("bookworm-vendor",))
 
 
 @given(st.sampled_from([("a.list", ONE_LINE), ("a.sources", DEB822)]), st.sampled_from(["trixie", "forky", "sid"]))

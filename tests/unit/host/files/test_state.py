@@ -22,7 +22,7 @@ def test_nothing_to_do_for_an_equal_file():
 
 def test_missing_file_is_written():
     difference = compare_file_states(DESIRED, ActualFileState())
-    assert difference.rewrite
+    assert difference.needs_rewrite
     assert format_file_diff(DESIRED, ActualFileState(), difference).endswith(
         "--- /dev/null\n+++ /etc/x\n@@ -0,0 +1,2 @@\n+a\n+b\n"
     )
@@ -40,7 +40,7 @@ def test_missing_file_is_written():
 def test_each_difference_is_reported(found, reason, rewrite):
     difference = compare_file_states(DESIRED, found)
     assert difference.reasons == (reason,)
-    assert difference.rewrite is rewrite
+    assert difference.needs_rewrite is rewrite
 
 
 def test_directory_is_never_replaced_by_a_file():
@@ -51,7 +51,7 @@ def test_directory_is_never_replaced_by_a_file():
 def test_directory_has_only_owner_and_mode():
     desired = DesiredFileState("/etc/x", None, "root", "root", 0o755)
     assert not compare_file_states(desired, ActualFileState("directory", b"", "root", "root", 0o755))
-    assert compare_file_states(desired, ActualFileState()).rewrite
+    assert compare_file_states(desired, ActualFileState()).needs_rewrite
 
 
 def test_sensitive_content_never_shows():

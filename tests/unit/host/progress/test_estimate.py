@@ -69,7 +69,7 @@ WORKS = st.builds(
 @example(OperationProgress("Work", seconds=1e15, done=1e-300, total=1e15, unit="slots"))
 def test_any_numbers_can_be_summarized(work: OperationProgress) -> None:
     assert "\n" not in work.summary_line
-    assert work.rate >= 0
+    assert work.average_rate >= 0
     assert work.seconds_left is None or work.seconds_left >= 0
     assert progress_from_dict(progress_to_dict(work)) == work
 

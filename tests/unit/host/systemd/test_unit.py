@@ -15,7 +15,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.host.systemd.
     UnitPlan,
     UnitStatus,
     build_loaded_digests,
-    drop_shadowed_paths,
+    exclude_overridden_drop_ins,
     find_paths_changed_since_load,
     has_unloaded_files,
     list_unit_file_names,
@@ -289,7 +289,7 @@ def test_instances_include_their_template():
         "valkey-server@.service",
     )
     assert list_unit_file_names("etcd.service") == ("etcd.service",)
-    assert drop_shadowed_paths(["/etc/a.conf", "/run/a.conf", "/run/b.conf"]) == ["/etc/a.conf", "/run/b.conf"]
+    assert exclude_overridden_drop_ins(["/etc/a.conf", "/run/a.conf", "/run/b.conf"]) == ["/etc/a.conf", "/run/b.conf"]
 
 
 def test_stopped_and_disabled():

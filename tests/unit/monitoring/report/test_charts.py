@@ -51,7 +51,7 @@ def test_the_bar_has_every_slot_once(found: list[tuple[int, int]], width: float)
     ]
     reported = slot_chart.split_slot_ranges({"nodes": nodes})
     assert [slot for segment in reported for slot in (segment.first, segment.last)][:1] == [0]
-    assert sum(segment.count for segment in reported) == SLOT_COUNT
+    assert sum(segment.slot_count for segment in reported) == SLOT_COUNT
     assert all(before.last + 1 == after.first for before, after in itertools.pairwise(reported))
     for segment in reported:
         owners = {f"node{n}:7001" for n, (first, more) in enumerate(found) if first <= segment.first <= first + more}
@@ -155,7 +155,7 @@ def test_earlier_expirations_are_further_left(days: list[int], width: float) -> 
     picture = certificate_chart.draw_chart({"hosts": hosts}, width)
     assert picture is not None
     assert assert_inside(picture)
-    places = [certificate_chart.log_scale_days(day) for day in sorted(days)]
+    places = [certificate_chart.days_to_log_scale(day) for day in sorted(days)]
     assert places == sorted(places)
     assert all(0 <= place <= 1 for place in places)
 
