@@ -165,7 +165,7 @@ def _select_image(deployment: KubernetesTarget, postgresql: PostgresqlSpec) -> d
     """Select an image with the source hosts' Debian release, so that glibc collations match and indexes remain valid."""
     if deployment.options["kubernetes_postgresql_image"]:
         return {"imageName": deployment.options["kubernetes_postgresql_image"]}
-    catalog = f"postgresql-standard-{deployment.options['kubernetes_release']}"
+    catalog = "postgresql-standard-" + deployment.options["kubernetes_release"]
     reference = {
         "apiGroup": "postgresql.cnpg.io",
         "kind": "ClusterImageCatalog",

@@ -19,7 +19,7 @@ ROLES = sorted(path.parts[-3] for path in ROOT.glob("roles/*/meta/argument_specs
 DOCUMENTS = sorted([*ROOT.glob("*.md"), *(ROOT / "docs").rglob("*.md")])
 HISTORICAL = {"CHANGELOG.md", "porting.md"}
 # The variables that the examples in architecture.md add.
-HYPOTHETICAL = {"cluster_port_haproxy_reporting", "pgbouncer_login_timeout"}
+HYPOTHETICAL = {"cluster_port_haproxy_reporting", "patroni_max_slots", "pgbouncer_login_timeout"}
 NAMED = [pytest.param(path, id=str(path.relative_to(ROOT))) for path in DOCUMENTS if path.name not in HISTORICAL]
 # Deliberately loose, so that a malformed ID is reported instead of ignored.
 TEST_ID = re.compile(r"`([^`\s]*(?:\.py::|::test_)[^`\n]*)`")

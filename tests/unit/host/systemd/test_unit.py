@@ -194,7 +194,7 @@ class FakeUnitController:
     def run_systemctl_action(self, action, no_block):
         self.asked.append(action)
 
-    def run_takeover_command(self, command):
+    def run_restart_command(self, command):
         self.asked.append(command)
 
     def read_status(self):
@@ -203,7 +203,7 @@ class FakeUnitController:
 
 def test_restart_command_replaces_a_running_process():
     systemd, plan = FakeUnitController(), UnitPlan(("daemon_reload", "restart"), ())
-    reconcile.apply_unit_plan(systemd, plan, build_status(), no_block=False, restart_by=["take", "over"])
+    reconcile.apply_unit_plan(systemd, build_desired(restart_by=["take", "over"]), plan, build_status())
     assert systemd.asked == ["daemon_reload", ["take", "over"]]
 
 
@@ -225,7 +225,7 @@ def test_replaced_process_needs_no_further_restart(monkeypatch, tmp_path):
 def test_daemon_reload_runs_once(verb):
     systemd = FakeUnitController()
     reconcile.apply_unit_plan(
-        systemd, UnitPlan(("daemon_reload", verb, "restart"), ()), build_status(), no_block=False, restart_by=[]
+        systemd, build_desired(restart_by=[]), UnitPlan(("daemon_reload", verb, "restart"), ()), build_status()
     )
     assert systemd.asked == [verb, "restart"]
 
@@ -233,7 +233,7 @@ def test_daemon_reload_runs_once(verb):
 def test_stopped_unit_ignores_the_restart_command():
     systemd, plan = FakeUnitController(), UnitPlan(("restart",), ())
     reconcile.apply_unit_plan(
-        systemd, plan, build_status(active_state="activating"), no_block=False, restart_by=["take", "over"]
+        systemd, build_desired(restart_by=["take", "over"]), plan, build_status(active_state="activating")
     )
     assert systemd.asked == ["restart"]
 
