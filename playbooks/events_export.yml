@@ -46,7 +46,7 @@
           archived: "{{ __options.events_export_archived }}"
           format: "{{ __options.events_export_format }}"
           documents: "{{ __options.events_export_documents }}"
-          extra_tables: "{{ __options.events_export_extra_tables }}"
+          carry: "{{ __options.events_export_extra_tables }}"
           recipients: "{{ __options.events_export_recipients }}"
           parallel: "{{ __options.events_export_parallel }}"
           rate: "{{ __options.events_export_rate }}"

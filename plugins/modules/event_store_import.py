@@ -37,7 +37,7 @@ options:
     choices: [preserve, append]
     default: preserve
   on_conflict:
-    description: How to handle conflicts in streams or in tables exported with the C(carry) option. V(refuse) fails the import. V(skip)
+    description: How to handle conflicts in streams or in tables exported with C(extra_tables). V(refuse) fails the import. V(skip)
       skips and reports the affected streams and tables.
     type: str
     choices: [refuse, skip]

@@ -289,13 +289,14 @@ def require_known_tables(layout: StoreLayout, carried: Sequence[str]) -> tuple[T
     if unknown:
         raise OperationError(
             f"Schema {layout.schema} contains unrecognized tables: {', '.join(unknown)}. Nothing was written. "
-            "Add them to the carry option to export all their rows unchanged."
+            "Add them to the extra_tables option (carry in a backup job) to export all their rows unchanged."
         )
     existing = {table.name for table in layout.other}
     absent = [name for name in carried if name not in existing]
     if absent:
         raise OperationError(
-            f"Remove {', '.join(absent)} from the carry option, which is only for nonstandard mt_* tables in schema {layout.schema}."
+            f"Remove {', '.join(absent)} from the extra_tables option (carry in a backup job), "
+            f"which is only for nonstandard mt_* tables in schema {layout.schema}."
         )
     return layout.other
 

@@ -128,7 +128,7 @@ def test_tables_are_classified_and_unknown_ones_rejected():
     with pytest.raises(OperationError, match="unrecognized tables: mt_news"):
         require_known_tables(shape, [])
     assert [item.name for item in require_known_tables(shape, ["mt_news"])] == ["mt_news"]
-    with pytest.raises(OperationError, match="Remove mt_old from the carry option"):
+    with pytest.raises(OperationError, match="Remove mt_old from the extra_tables option"):
         require_known_tables(shape, ["mt_news", "mt_old"])
 
 
