@@ -97,6 +97,7 @@ def build_connection_options(settings: Mapping[str, str], sentinel_port: int = 0
         tls=settings.get("tls-replication") == "yes",
         ca_cert=settings.get("tls-ca-cert-file"),
         client_cert=settings.get("tls-cert-file"),
+        client_key=settings.get("tls-key-file"),
         # A busy replica that is mistaken for a stopped one would lose its data to this server.
         timeout=REPLY_SECONDS * (5 if sentinel_port else 1),
         sentinel_port=sentinel_port,
