@@ -93,6 +93,18 @@ class ConnectionOptions:
     timeout: float = 10.0
     sentinel_port: int = 0
 
+    @property
+    def credentials(self) -> tuple[str, ...]:
+        """The arguments of AUTH as the client library sends them, or none. A `nopass` user accepts the empty password."""
+        if self.username:
+            return self.username, self.password or ""
+        return (self.password,) if self.password else ()
+
+    @property
+    def migrate_auth_arguments(self) -> tuple[str, ...]:
+        """The arguments that make MIGRATE log in to the target with the same credentials."""
+        return ("AUTH2" if self.username else "AUTH", *self.credentials) if self.credentials else ()
+
 
 def build_argument_spec() -> dict[str, Any]:
     """Return the argument spec for the holdfast.persistence.valkey fragment, which excludes host and port."""

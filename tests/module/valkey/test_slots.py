@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 from support.servers.run_module import fail_module, run_module
@@ -195,3 +196,16 @@ def test_data_is_not_moved_to_a_server_with_insufficient_memory() -> None:
         assert run_module("valkey_slots", drain)["remaining"] == 0
         assert find_missing_keys(servers.ports[0], 60_000, 0) == []
         servers.check_cluster()
+
+
+def test_user_without_a_password_is_used_for_migrations_and_backup_streams(tmp_path: Path) -> None:
+    with ValkeyServers("8.1", 3, secure=True, settings=SETTINGS) as servers:
+        form_cluster(servers, 3)
+        servers.all("ACL", "SETUSER", "mover", "on", "nopass", "~*", "&*", "+@all")
+        login = {**servers.login, "username": "mover", "password": None}
+        # Key b is in slot 3300, which belongs to the first server.
+        assert servers.cli(servers.ports[0], "SET", "b", "1") == "OK"
+        pins = [{"node": names(servers)[1], "slots": "3300"}]
+        assert run_module("valkey_slots", build_slot_options(servers, pins=pins, **login))["keys_moved"] == 1
+        backup = {"nodes": [f"127.0.0.1:{servers.ports[0]}"], "cluster": "test", "backup_dir": str(tmp_path)}
+        assert run_module("valkey_backup", {**backup, **login})["key_count"] == 1

@@ -51,9 +51,8 @@ class _RawConnection:
         self.timeout = options.timeout
         self._pending = b""
         self._socket = _open_socket(endpoint, options)
-        if options.password is not None:
-            login = ["AUTH", options.username, options.password] if options.username else ["AUTH", options.password]
-            self.run_status_command(*login)
+        if options.credentials:
+            self.run_status_command("AUTH", *options.credentials)
 
     def set_timeout(self, seconds: float) -> None:
         """Set the read timeout."""

@@ -15,7 +15,6 @@ from ...errors import OperationError
 from ...host.polling import sleep
 from ...valkey.connection import Client, ClientPool, Endpoint, ValkeyError, raise_on_error
 from ...valkey.key_reader import Fingerprint, read_key_digests, run_raw_pipeline
-from ...valkey.resharding.key_migration import build_auth_arguments
 from ...valkey.topology import ClusterView
 from . import restore_planning
 from .restore_planning import ShardProgress
@@ -92,7 +91,7 @@ class ShardKeyCopier:
     def _build_migrate_command(self, node: str, keys: Sequence[bytes], database: int) -> list[Any]:
         owner = self._view.nodes_by_id[node]
         words = ["MIGRATE", owner.address, owner.port, "", database, MIGRATE_MILLISECONDS, "COPY", "REPLACE"]
-        return [*words, *build_auth_arguments(self._fleet), "KEYS", *keys]
+        return [*words, *self._fleet.options.migrate_auth_arguments, "KEYS", *keys]
 
     def _restore_functions(self) -> None:
         """Restore the backup's function libraries on every primary."""

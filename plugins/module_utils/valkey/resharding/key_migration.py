@@ -391,7 +391,7 @@ class _MigrationWorker:
         target, timeout = self._context.members[move.target], self._context.limits.migrate_timeout
         return [
             *("MIGRATE", target.address, target.port, "", batch.database, timeout, "REPLACE"),
-            *build_auth_arguments(self._fleet),
+            *self._fleet.options.migrate_auth_arguments,
             "KEYS",
             *batch.keys,
         ]
@@ -428,14 +428,6 @@ def _run_raw_pipeline(client: Client, commands: Sequence[Command]) -> list[Any]:
         if isinstance(reply, Exception):
             raise ReplyError(client.endpoint, command[:2], str(reply))
     return replies
-
-
-def build_auth_arguments(fleet: ClientPool) -> list[str]:
-    """Return the MIGRATE authentication arguments for the current credentials."""
-    options = fleet.options
-    if options.password is None:
-        return []
-    return ["AUTH2", options.username, options.password] if options.username else ["AUTH", options.password]
 
 
 def _is_already_done_error(error: ReplyError, state: str) -> bool:
