@@ -11,12 +11,11 @@ import ssl
 import traceback
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass, field
-from functools import partial
+from dataclasses import dataclass, field, fields
 from typing import Any
 
 from ..errors import OperationError
-from .topology import Endpoint
+from .topology import ClusterView, Endpoint, parse_cluster_nodes
 
 library: Any = None
 LIBRARY_ERROR: str | None = None
@@ -134,10 +133,8 @@ def build_server_argument_spec() -> dict[str, Any]:
 
 
 def parse_connection_options(params: Mapping[str, Any]) -> ConnectionOptions:
-    """Build the connection options from module parameters."""
-    return ConnectionOptions(
-        **{name: params[name] for name in build_argument_spec()}, sentinel_port=params.get("sentinel_port", 0)
-    )
+    """Build the connection options from module parameters or a helper's settings. Other keys are ignored."""
+    return ConnectionOptions(**{one.name: params[one.name] for one in fields(ConnectionOptions) if one.name in params})
 
 
 class Client:
@@ -147,8 +144,16 @@ class Client:
         """Connect and log in. Raises UnreachableError or AuthenticationError."""
         self.endpoint = endpoint
         self._connection = _create_connection(endpoint, options)
-        with _ErrorTranslator(endpoint):
-            self._connection.connect()
+        self._call_library(self._connection.connect)
+
+    def _call_library(self, function: Callable[..., Any], *arguments: Any) -> Any:
+        """Call the client library, and convert its exceptions to ValkeyError."""
+        try:
+            return function(*arguments)
+        except Exception as error:
+            if translated := _translate_error(self.endpoint, error):
+                raise translated from error
+            raise
 
     def close(self) -> None:
         """Close the connection."""
@@ -156,19 +161,20 @@ class Client:
 
     def send(self, commands: Iterable[Command]) -> None:
         """Send commands without waiting for replies. Call receive once per command afterward. Raises UnreachableError."""
-        with _ErrorTranslator(self.endpoint):
-            self._connection.send_packed_command(self._connection.pack_commands(commands))
+        self._call_library(self._connection.send_packed_command, self._connection.pack_commands(commands))
 
     def receive_raw(self) -> Any:
         """Read one reply without decoding it. An error reply is returned as a library exception.
 
         Raises UnreachableError.
         """
-        with _ErrorTranslator(self.endpoint):
-            try:
-                return self._connection.read_response()
-            except library.exceptions.ResponseError as error:
-                return error
+        return self._call_library(self._read_response)
+
+    def _read_response(self) -> Any:
+        try:
+            return self._connection.read_response()
+        except library.exceptions.ResponseError as error:
+            return error
 
     def receive(self, command: Command) -> Any:
         """Read the reply to a previously sent command. An error reply is returned as a ReplyError. Raises UnreachableError."""
@@ -191,6 +197,10 @@ class Client:
             replies.extend(self.receive(command) for command in chunk)
         return replies
 
+    def query_cluster_view(self) -> ClusterView:
+        """Return the server's view of the cluster. Raises ValkeyError, OperationError."""
+        return parse_cluster_nodes(self.run_command("CLUSTER", "NODES"))
+
 
 def raise_on_error(reply: Any) -> Any:
     """Return the reply, or raise it if it is a ReplyError."""
@@ -209,16 +219,22 @@ def decode_reply(reply: Any) -> Any:
 
 
 def _create_connection(endpoint: Endpoint, options: ConnectionOptions) -> Any:
-    common = {
-        "host": endpoint.address,
-        "port": endpoint.port,
-        "username": options.username,
-        "password": options.password,
-        "socket_timeout": options.timeout,
-        "socket_connect_timeout": options.timeout,
-    }
-    kind = _build_tls_connection_class(options) if options.tls else library.connection.Connection
-    return kind(**common)
+    base: Any = library.connection.Connection
+
+    # SSLConnection (valkey 6.2, redis 4 to 7) can only verify certificates against the host it connects to. It also trusts the system
+    # CAs in addition to the configured one, and reloads them for every connection.
+    def connect_with_tls(self: Any) -> ssl.SSLSocket:
+        return start_tls(base._connect(self), self.host, options)
+
+    kind = type("TlsConnection", (base,), {"_connect": connect_with_tls}) if options.tls else base
+    return kind(
+        host=endpoint.address,
+        port=endpoint.port,
+        username=options.username,
+        password=options.password,
+        socket_timeout=options.timeout,
+        socket_connect_timeout=options.timeout,
+    )
 
 
 def start_tls(plain: socket.socket, address: str, options: ConnectionOptions) -> ssl.SSLSocket:
@@ -227,37 +243,6 @@ def start_tls(plain: socket.socket, address: str, options: ConnectionOptions) ->
     if options.client_cert:
         context.load_cert_chain(options.client_cert, options.client_key)
     return context.wrap_socket(plain, server_hostname=options.server_name or address)
-
-
-def _build_tls_connection_class(options: ConnectionOptions) -> Any:
-    """Return a TLS connection class.
-
-    SSLConnection (valkey 6.2, redis 4 to 7) can only verify certificates against the host it connects to. It also trusts the system
-    CAs in addition to the configured one, and reloads them for every connection.
-    """
-    base: Any = library.connection.Connection
-
-    def connect(self: Any) -> ssl.SSLSocket:
-        return start_tls(base._connect(self), self.host, options)
-
-    return type("Secured", (base,), {"_connect": connect})
-
-
-class _ErrorTranslator:
-    """Context manager that converts library exceptions to ValkeyError."""
-
-    def __init__(self, endpoint: Endpoint) -> None:
-        self._endpoint = endpoint
-
-    def __enter__(self) -> None:
-        return None
-
-    def __exit__(self, _kind: Any, error: BaseException | None, _trace: Any) -> None:
-        if error is None or isinstance(error, ValkeyError):
-            return
-        raised = _translate_error(self._endpoint, error)
-        if raised is not None:
-            raise raised from error
 
 
 def _translate_error(endpoint: Endpoint, error: BaseException) -> ValkeyError | None:
@@ -346,24 +331,28 @@ class ClientPool:
         Raises UnreachableError or AuthenticationError for the first server that fails.
         """
         results: dict[Endpoint, list[Any]] = {endpoint: [] for endpoint in requests}
-        for start in range(0, max((len(c) for c in requests.values()), default=0), PIPELINE_CHUNK):
-            chunks = {e: c[start : start + PIPELINE_CHUNK] for e, c in requests.items() if len(c) > start}
-            for endpoint, commands in chunks.items():
-                self._call_or_close_all(endpoint, partial(Client.send, commands=commands))
-            for endpoint, commands in chunks.items():
-                receiving = (partial(Client.receive, command=command) for command in commands)
-                results[endpoint] += [self._call_or_close_all(endpoint, receive) for receive in receiving]
-        return results
-
-    def _call_or_close_all(self, endpoint: Endpoint, action: Callable[[Client], Any]) -> Any:
         try:
-            return action(self.get_client(endpoint))
+            for start in range(0, max((len(c) for c in requests.values()), default=0), PIPELINE_CHUNK):
+                chunks = {e: c[start : start + PIPELINE_CHUNK] for e, c in requests.items() if len(c) > start}
+                for endpoint, commands in chunks.items():
+                    self.get_client(endpoint).send(commands)
+                for endpoint, commands in chunks.items():
+                    results[endpoint] += map(self.get_client(endpoint).receive, commands)
         except ValkeyError:
             # The other connections still have unread replies, so they cannot be reused.
             self.close()
             raise
+        return results
+
+    def run_commands(self, requests: Mapping[Endpoint, Sequence[Command]]) -> dict[Endpoint, list[Any]]:
+        """Like run_pipelines, but raise the first error reply."""
+        replies = self.run_pipelines(requests)
+        return {endpoint: [raise_on_error(reply) for reply in replies[endpoint]] for endpoint in replies}
 
     def broadcast(self, endpoints: Iterable[Endpoint], *command: Any) -> dict[Endpoint, Any]:
         """Run one command on multiple servers concurrently. Raises on the first failure or error reply."""
-        replies = self.run_pipelines({endpoint: [command] for endpoint in endpoints})
-        return {endpoint: raise_on_error(reply) for endpoint, [reply] in replies.items()}
+        return {e: reply for e, [reply] in self.run_commands(dict.fromkeys(endpoints, (command,))).items()}
+
+    def query_cluster_views(self, endpoints: Iterable[Endpoint]) -> dict[Endpoint, ClusterView]:
+        """Return each server's view of the cluster. Raises ValkeyError, OperationError."""
+        return {e: parse_cluster_nodes(reply) for e, reply in self.broadcast(endpoints, "CLUSTER", "NODES").items()}

@@ -59,7 +59,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.re
     read_server_state,
 )
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import replication_check as shards
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import ConnectionOptions
+from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import parse_connection_options
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.health_rules import HealthLimits
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.host.socket_client import SocketClient
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.node_options import (
@@ -160,15 +160,7 @@ def select_valkey_results(answers: Results) -> list[tuple[int, Any]]:
 
 def check_valkey_shards(desired: Mapping[str, Any], answers: Results) -> list[Results] | None:
     """Return the cluster-wide Valkey findings, or None if another host runs the check."""
-    options = ConnectionOptions(
-        desired["username"],
-        desired["password"],
-        True,
-        desired["ca_cert"],
-        desired["client_cert"],
-        timeout=5,
-        sentinel_port=desired.get("sentinel_port", 0),
-    )
+    options = parse_connection_options({**desired, "tls": True, "timeout": 5})
     declared = [parse_declared_node({**NODE_DEFAULTS, **node}) for node in desired["nodes"]]
     servers = [found for _port, found in select_valkey_results(answers) if found]
     if options.sentinel_port:

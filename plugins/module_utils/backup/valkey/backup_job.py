@@ -3,12 +3,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import Any
-
 from ...errors import OperationError
 from ...valkey import connection
-from ...valkey.connection import ConnectionOptions, Endpoint, ValkeyError
+from ...valkey.connection import Endpoint, ValkeyError
 from ..scheduling import context as contexts
 from ..scheduling.context import BackupContext, JobResult
 from ..scheduling.jobs import BackupJob
@@ -34,7 +31,7 @@ def run_backup_job(context: BackupContext, job: BackupJob) -> JobResult:
             source=job.options.get("source", backup_planning.AUTO),
             rate=float(job.rate) or None,
         )
-        backup = take_backup(request, build_connection_options(config))
+        backup = take_backup(request, connection.parse_connection_options({**config, "tls": True}))
     except ValkeyError as error:
         raise OperationError(str(error)) from error
     except OSError as error:
@@ -42,15 +39,3 @@ def run_backup_job(context: BackupContext, job: BackupJob) -> JobResult:
     pause_ms = backup.manifest.position["held_ms"]
     message = f"{request.kind} backup {backup.manifest.label}, writes paused for {pause_ms} ms"
     return JobResult(message, {backup_planning.ENGINE: [backup.manifest.label]}, backup.manifest.bytes)
-
-
-def build_connection_options(config: Mapping[str, Any]) -> ConnectionOptions:
-    """Return the Valkey connection options from the host's configuration."""
-    return ConnectionOptions(
-        username=config["username"],
-        password=config["password"],
-        tls=True,
-        ca_cert=config["ca_cert"],
-        client_cert=config["client_cert"],
-        sentinel_port=config.get("sentinel_port", 0),
-    )
