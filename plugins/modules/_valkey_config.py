@@ -5,6 +5,7 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
 """Configure the Valkey instances on a host, applying changes at runtime where possible.
 
+`restart_needed` lists the ports of the instances that need a restart.
 `intact` is true if every instance has a usable nodes.conf or, in replication mode, has been started before. An instance's `restart`
 lists the settings that need a restart, and includes `program` if the server binary has been replaced.
 """
@@ -16,12 +17,8 @@ module: _valkey_config
 short_description: Configure the Valkey instances on a host without restarting them
 author: The holdfast.persistence authors (@holdfast)
 description:
-  - Writes each instance's configuration file and the shared ACL file, and creates the data directories.
-  - Applies the settings and ACL to running servers and reloads changed certificates, without disconnecting clients.
-  - Never restarts a server. Instances that require a restart are returned in C(restart_needed).
-  - Compares settings with the running server, so it detects and corrects drift caused by an interrupted run or a manual C(CONFIG SET).
-    Settings are applied at runtime first, so a value that the server rejects is never written to its configuration file.
-  - Connects over Unix sockets (the C(unixsocket) directive in O(config)), so no certificate is required.
+  - Writes the configuration files and the ACL file, and applies them to the running servers over their Unix sockets.
+  - Settings are compared with the running server and applied there first, so a value that it rejects is never written to a file.
 options:
   instances:
     description: All instances on this host.
@@ -76,25 +73,17 @@ options:
       - The file path is taken from the C(aclfile) directive in O(config).
     type: str
     required: true
-  username:
-    description: ACL user to authenticate as.
-    type: str
-    default: admin
   password:
-    description: Password for O(username).
+    description: Password for the C(admin) user.
     type: str
     required: true
   previous_passwords:
-    description: Previous passwords for O(username), tried if the server does not accept O(password) yet.
+    description: Previous passwords for the C(admin) user, tried if the server does not accept O(password) yet.
     type: list
     elements: str
     default: []
-  replication_username:
-    description: ACL user that replicas use to authenticate to their primary.
-    type: str
-    default: replication
   replication_password:
-    description: Password for O(replication_username).
+    description: Password for the C(replication) user, as which replicas log in to their primary.
     type: str
     required: true
   version:
@@ -145,6 +134,7 @@ from ..module_utils.valkey.host import config_planner, identity
 from ..module_utils.valkey.host.config_planner import ConfigStep, InstanceState, RunningServerState
 from ..module_utils.valkey.host.live_server import LiveServer, hash_content
 from ..module_utils.valkey.host.startup_files import MEMBER_MARKER
+from ..module_utils.valkey.topology import parse_keyspace
 
 
 def read_total_memory() -> int:
@@ -176,14 +166,9 @@ class ValkeyInstance:
 
     def __init__(self, params: Mapping[str, Any], template: config_planner.InstanceTemplate, installed: str) -> None:
         self.desired = template.render(installed)
+        socket, passwords = self.desired.settings["unixsocket"], [params["password"], *params["previous_passwords"]]
         try:
-            self._server: LiveServer | None = LiveServer(
-                template.port,
-                self.desired.settings["unixsocket"],
-                params["run_dir"],
-                params["username"],
-                [params["password"], *params["previous_passwords"]],
-            )
+            self._server: LiveServer | None = LiveServer(template.port, socket, params["run_dir"], "admin", passwords)
             self.desired = template.render(self._server.version)
         except ConnectionRefusedError:
             self._server = None
@@ -224,12 +209,12 @@ class ValkeyInstance:
         unchanged = server.recorded.acl == server.hash_active_acl() if server.recorded.acl else check_mode
         return RunningServerState(
             version=server.version,
-            live=server.query_settings(dict(self.desired.settings)),
+            live=server.query_settings(self.desired.settings),
             removed=tuple(server.recorded.removed),
             outdated=server.outdated,
             stale=tuple(stale),
             acl_loaded=server.has_loaded_file(self.desired.settings["aclfile"], acl) and unchanged,
-            used_databases=server.list_used_databases(),
+            used_databases=tuple(sorted(parse_keyspace(server.info))),
             info=server.info,
         )
 
@@ -258,13 +243,13 @@ class ValkeyInstance:
 
     def _apply_settings(self, server: LiveServer, settings: Mapping[str, str]) -> None:
         """Apply the settings that can be changed at runtime, and read them back to verify."""
-        refused = server.apply_settings(dict(settings))
+        refused = server.apply_settings(settings)
         for name in refused:
             self.live.pop(name, None)
         self.restart = sorted({*self.restart, *refused})
         if self.live:
             config_planner.verify_applied_settings(
-                self.desired, list(self.live), server.query_settings(dict(self.desired.settings))
+                self.desired, list(self.live), server.query_settings(self.desired.settings)
             )
 
     def to_dict(self) -> dict[str, Any]:
@@ -343,7 +328,7 @@ def run(module: AnsibleModule) -> dict[str, Any]:
         params["instances"],
         params["config"],
         params["settings"],
-        (params["replication_username"], params["replication_password"]),
+        ("replication", params["replication_password"]),
         memory=read_total_memory(),
         fraction=params["memory_fraction"],
         directory=params["config_dir"],
@@ -418,10 +403,8 @@ def main() -> None:
             "config": {"type": "str", "required": True},
             "settings": {"type": "dict", "default": {}},
             "acl": {"type": "str", "required": True, "no_log": True},
-            "username": {"type": "str", "default": "admin"},
             "password": {"type": "str", "required": True, "no_log": True},
             "previous_passwords": {"type": "list", "elements": "str", "default": [], "no_log": True},
-            "replication_username": {"type": "str", "default": "replication"},
             "replication_password": {"type": "str", "required": True, "no_log": True},
             "version": {"type": "str", "default": ""},
             "memory_fraction": {"type": "float", "default": 0.6},

@@ -12,11 +12,8 @@ module: _valkey_identity
 short_description: Rebuild missing or corrupt Valkey nodes.conf files
 author: The holdfast.persistence authors (@holdfast)
 description:
-  - An instance starts as a new node if its C(nodes.conf) is missing, and fails to start if the file is corrupt. This module rebuilds
-    the file from the other members' view of the cluster. A corrupt file is renamed and kept in the same directory.
-  - Valid files are not modified. An instance with no C(nodes.conf) and no data is treated as new and skipped.
+  - Before the instances start, rebuilds the file from the other members' view of the cluster, and keeps a corrupt one under a new name.
   - Fails if no other member has a record of the node, or if an instance that owns slots has lost both its C(nodes.conf) and its data.
-  - Run this module before starting the instances. An instance that is already running regenerates C(nodes.conf) from its in-memory state.
 options:
   address:
     description: Address that the other members use to connect to this host.
@@ -59,9 +56,9 @@ from ..module_utils.errors import OperationError
 from ..module_utils.host.files.content import replace_file
 from ..module_utils.host.files.privileges import run_as_directory_owner
 from ..module_utils.valkey import connection
-from ..module_utils.valkey.connection import ClientPool, Endpoint, ValkeyError, raise_on_error
+from ..module_utils.valkey.connection import ClientPool, Endpoint, ValkeyError
 from ..module_utils.valkey.host import identity, startup_files
-from ..module_utils.valkey.node_options import NODE_OPTIONS, resolve_address
+from ..module_utils.valkey.node_options import NODE_OPTIONS, resolve_address, resolve_node_endpoint
 from ..module_utils.valkey.topology import parse_cluster_nodes, parse_info
 
 FILE = "nodes.conf"
@@ -95,13 +92,11 @@ def query_peer_views(fleet: ClientPool, endpoints: list[Endpoint]) -> dict[Endpo
     """Return the view and epoch of each reachable member. Raises ValkeyError."""
     unreachable = fleet.connect(endpoints)
     commands = [("CLUSTER", "NODES"), ("CLUSTER", "INFO")]
-    reports = {}
-    for endpoint, replies in fleet.run_pipelines({e: commands for e in endpoints if e not in unreachable}).items():
-        nodes, info = (raise_on_error(reply) for reply in replies)
-        reports[endpoint] = identity.PeerClusterView(
-            endpoint, parse_cluster_nodes(nodes), int(parse_info(info)["cluster_current_epoch"])
-        )
-    return reports
+    replies = fleet.run_commands({endpoint: commands for endpoint in endpoints if endpoint not in unreachable})
+    return {
+        e: identity.PeerClusterView(e, parse_cluster_nodes(nodes), int(parse_info(info)["cluster_current_epoch"]))
+        for e, (nodes, info) in replies.items()
+    }
 
 
 def plan_nodes_file(
@@ -125,9 +120,9 @@ def plan_nodes_file(
     return me.id, identity.rebuild_nodes_file(member, me)
 
 
-def write_nodes_file(directory: str, content: str) -> None:
-    """Write nodes.conf as the directory's owner, keeping any corrupt file under a new name."""
-    path, owner = os.path.realpath(os.path.join(directory, FILE)), os.stat(directory)
+def write_instance_file(directory: str, name: str, content: str) -> None:
+    """Write a file as the directory's owner. An existing file, which is a corrupt nodes.conf, is kept under a new name."""
+    path, owner = os.path.realpath(os.path.join(directory, name)), os.stat(directory)
     with run_as_directory_owner(directory):
         if os.path.exists(path):
             os.replace(path, f"{path}.damaged-{time.strftime('%Y%m%dT%H%M%SZ', time.gmtime())}")
@@ -153,15 +148,7 @@ def write_first_start_marker(directory: str, check_mode: bool) -> bool:
     ):
         return False
     if not check_mode:
-        owner = os.stat(directory)
-        with run_as_directory_owner(directory):
-            replace_file(
-                os.path.join(directory, startup_files.FIRST_START_MARKER),
-                "",
-                mode=0o640,
-                uid=owner.st_uid,
-                gid=owner.st_gid,
-            )
+        write_instance_file(directory, startup_files.FIRST_START_MARKER, "")
     return True
 
 
@@ -169,7 +156,7 @@ def rebuild_nodes_files(module: AnsibleModule, reasons: Mapping[int, str]) -> di
     """Rebuild the files and return the module result. Raises OperationError, ValkeyError, OSError."""
     address = resolve_address(module.params["address"])
     local = {port: Endpoint(address, port) for port in reasons}
-    nodes = [Endpoint(resolve_address(item["address"]), item["port"]) for item in module.params["nodes"]]
+    nodes = [resolve_node_endpoint(item) for item in module.params["nodes"]]
     node_ids, plans = {}, {}
     with ClientPool(connection.parse_connection_options(module.params)) as fleet:
         unreachable = fleet.connect(local.values())
@@ -187,7 +174,7 @@ def rebuild_nodes_files(module: AnsibleModule, reasons: Mapping[int, str]) -> di
                     fleet.get_client(endpoint).run_command("CLUSTER", "SAVECONFIG")
     for port, text in plans.items():
         if not module.check_mode:
-            write_nodes_file(os.path.join(module.params["data_dir"], str(port)), text)
+            write_instance_file(os.path.join(module.params["data_dir"], str(port)), FILE, text)
     before = "".join(f"{port}/{FILE} {reasons[port]}\n" for port in map(int, node_ids))
     after = "".join(f"{port}/{FILE}\n{text}" for port, text in plans.items())
     return {"changed": bool(node_ids), "made": node_ids, "diff": {"before": before, "after": after}}

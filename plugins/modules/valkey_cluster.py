@@ -191,15 +191,14 @@ nodes:
       type: str
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils.valkey import cluster_planner, connection, slot_ranges
 from ..module_utils.valkey.cluster_planner import ClusterPlanner, DeclaredNode, NodeStates
-from ..module_utils.valkey.cluster_state import ClusterClient
-from ..module_utils.valkey.connection import ClientPool, Endpoint, ValkeyError
+from ..module_utils.valkey.connection import ClientPool
 from ..module_utils.valkey.module_runner import run_module
 from ..module_utils.valkey.node_options import NODE_OPTIONS, parse_declared_node
 from ..module_utils.valkey.resharding import reconciler
@@ -221,19 +220,9 @@ def connect_all_nodes(fleet: ClientPool, declared: Sequence[DeclaredNode]) -> No
     if not errors:
         return
     names = {node.endpoint: node.name for node in declared}
-    first = min(errors, key=lambda endpoint: names[endpoint])
-    more = (
-        f" ({len(errors) - 1} more nodes failed: {_format_other_failed_nodes(errors, names, first)})"
-        if len(errors) > 1
-        else ""
-    )
+    first, *others = sorted(errors, key=lambda endpoint: names[endpoint])
+    more = f" ({len(others)} more nodes failed: {', '.join(names[other] for other in others)})" if others else ""
     raise type(errors[first])(first, f"{names[first]}: {errors[first].problem}{more}", errors[first].remedy)
-
-
-def _format_other_failed_nodes(
-    errors: Mapping[Endpoint, ValkeyError], names: Mapping[Endpoint, str], excluded: Endpoint
-) -> str:
-    return ", ".join(sorted(names[endpoint] for endpoint in errors if endpoint != excluded))
 
 
 def build_nodes_result(declared: Sequence[DeclaredNode], states: NodeStates) -> list[dict[str, Any]]:
@@ -264,20 +253,11 @@ def run(module: AnsibleModule) -> dict[str, Any]:
     reconciler.validate_migration_limits(params)
     declared = [parse_declared_node(item) for item in params["nodes"]]
     cluster_planner.validate_declared_nodes(declared)
-
-    def create_planner(states: NodeStates) -> ClusterPlanner:
-        return ClusterPlanner(
-            declared,
-            states,
-            replicas=params["replicas"],
-            balance=params["balance"],
-            forget_failed=params["forget_failed"],
-        )
-
+    options = {name: params[name] for name in ("replicas", "balance", "forget_failed")}
     with ClientPool(connection.parse_connection_options(params)) as fleet:
         connect_all_nodes(fleet, declared)
-        cluster = ClusterClient(fleet, [node.endpoint for node in declared], wait_timeout=params["wait_timeout"])
-        loop = Reconciler(params, cluster, create_planner)
+        endpoints = [node.endpoint for node in declared]
+        loop = Reconciler(params, fleet, endpoints, lambda states: ClusterPlanner(declared, states, **options))
         states, _planner, result = loop.run(module.check_mode, [node.endpoint for node in declared if not node.present])
     return {**result, "nodes": build_nodes_result(declared, states), "formed": loop.report.formed}
 

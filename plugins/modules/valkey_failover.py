@@ -126,11 +126,11 @@ from ansible.module_utils.basic import AnsibleModule
 from ..module_utils.errors import OperationError
 from ..module_utils.host.polling import Deadline
 from ..module_utils.valkey import connection, failover, slot_ranges
-from ..module_utils.valkey.connection import ClientPool, Endpoint, raise_on_error
+from ..module_utils.valkey.connection import ClientPool, Endpoint
 from ..module_utils.valkey.failover import FailoverPlan
 from ..module_utils.valkey.module_runner import run_module
 from ..module_utils.valkey.node_options import resolve_address
-from ..module_utils.valkey.topology import ClusterView, ServerInfo, parse_cluster_nodes, parse_server_info
+from ..module_utils.valkey.topology import ClusterView, ServerInfo, parse_server_info
 
 POLL_SECONDS = 0.05
 # Valkey aborts a manual failover after 5 s, so the command must then be reissued.
@@ -159,7 +159,7 @@ class FailoverExecutor:
 
     def inspect_cluster(self) -> tuple[ClusterView, dict[str, ServerInfo]]:
         """Return the seed node's view and the state of each reachable member. Raises ValkeyError."""
-        view = parse_cluster_nodes(self.fleet.get_client(self.seed).run_command("CLUSTER", "NODES"))
+        view = self.fleet.get_client(self.seed).query_cluster_view()
         servers = {}
         for node in view.members:
             endpoint = self.get_endpoint(view, node.id)
@@ -176,13 +176,8 @@ class FailoverExecutor:
 
     def plan(self, view: ClusterView, servers: Mapping[str, ServerInfo]) -> FailoverPlan:
         """Return the decision. Raises OperationError."""
-        return failover.plan_failover(
-            view,
-            servers,
-            self.params["mode"],
-            target=self.params["target"] or "",
-            away_from=self.params["away_from"] or "",
-        )
+        target, away_from = self.params["target"] or "", self.params["away_from"] or ""
+        return failover.plan_failover(view, servers, self.params["mode"], target=target, away_from=away_from)
 
     def await_replica_catch_up(self, decision: FailoverPlan) -> FailoverPlan:
         """Wait until the lag is within max_lag, and return the latest decision. Raises OperationError, ValkeyError."""
@@ -201,29 +196,19 @@ class FailoverExecutor:
         """Fail over, wait for all members to converge, and return the elapsed seconds. Raises OperationError, ValkeyError."""
         endpoint = self.get_endpoint(view, decision.promote)
         slots = view.nodes_by_id[decision.primary].slots
+        reachable = [self.get_endpoint(view, node) for node in members]
         deadline, next_request = Deadline(self.params["wait_timeout"]), Deadline(0)
-        while late := failover.list_outdated_views(self.query_cluster_views(view, members), decision, slots):
+        while late := failover.list_outdated_views(self.fleet.query_cluster_views(reachable), decision, slots):
             if deadline.is_expired:
                 raise OperationError(
                     f"The failover to {endpoint} did not complete within {self.params['wait_timeout']:.0f} s: {'; '.join(late[:5])}",
                     "Retry the failover. If the problem persists, check the replica's log and cluster bus connectivity between the hosts.",
                 )
-            if next_request.is_expired and not self.is_primary(endpoint):
+            if next_request.is_expired and not self.fleet.get_client(endpoint).query_cluster_view().myself.is_primary:
                 self.fleet.get_client(endpoint).run_command("CLUSTER", "FAILOVER", *COMMANDS[self.params["mode"]])
                 next_request = Deadline(RESEND_SECONDS)
             deadline.wait_to_retry(POLL_SECONDS)
         return deadline.elapsed
-
-    def is_primary(self, endpoint: Endpoint) -> bool:
-        """Return whether a server reports itself as a primary."""
-        return parse_cluster_nodes(self.fleet.get_client(endpoint).run_command("CLUSTER", "NODES")).myself.is_primary
-
-    def query_cluster_views(self, view: ClusterView, members: Mapping[str, ServerInfo]) -> dict[str, ClusterView]:
-        """Return the current view of each member that was initially reachable."""
-        asked = {self.get_endpoint(view, node): [("CLUSTER", "NODES")] for node in members}
-        return {
-            str(e): parse_cluster_nodes(raise_on_error(reply)) for e, [reply] in self.fleet.run_pipelines(asked).items()
-        }
 
 
 def format_roles(view: ClusterView, nodes: tuple[str, ...]) -> str:
@@ -231,12 +216,9 @@ def format_roles(view: ClusterView, nodes: tuple[str, ...]) -> str:
     lines = []
     for node in sorted((view.nodes_by_id[identity] for identity in nodes), key=lambda item: item.endpoint):
         primary = view.nodes_by_id.get(node.primary_id or "")
-        what = (
-            f"replica of {primary.endpoint}"
-            if primary
-            else f"primary {slot_ranges.format_ranges(node.slots) or 'without slots'}"
-        )
-        lines.append(f"{node.endpoint} {what}\n")
+        slots = slot_ranges.format_ranges(node.slots) or "without slots"
+        role = f"replica of {primary.endpoint}" if primary else f"primary {slots}"
+        lines.append(f"{node.endpoint} {role}\n")
     return "".join(lines)
 
 

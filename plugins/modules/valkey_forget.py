@@ -122,8 +122,8 @@ from ..module_utils.host.polling import Deadline, poll
 from ..module_utils.valkey import connection, forget
 from ..module_utils.valkey.connection import ClientPool, Endpoint, ReplyError, raise_on_error
 from ..module_utils.valkey.module_runner import run_module
-from ..module_utils.valkey.node_options import NODE_OPTIONS, resolve_address
-from ..module_utils.valkey.topology import ClusterView, parse_cluster_nodes
+from ..module_utils.valkey.node_options import NODE_OPTIONS, resolve_node_endpoint
+from ..module_utils.valkey.topology import ClusterView
 
 POLL_SECONDS = 0.2
 
@@ -133,16 +133,6 @@ ARGUMENTS: dict[str, Any] = {
     "wait_timeout": {"type": "float", "default": 60.0},
     **connection.build_argument_spec(),
 }
-
-
-def resolve_node_addresses(items: Sequence[Mapping[str, Any]]) -> list[Endpoint]:
-    """Return the nodes' endpoints. Raises OperationError."""
-    return [Endpoint(resolve_address(item["address"]), item["port"]) for item in items]
-
-
-def query_cluster_views(fleet: ClientPool, remaining: Sequence[Endpoint]) -> list[ClusterView]:
-    """Return each node's view of the cluster. Raises ValkeyError."""
-    return [parse_cluster_nodes(reply) for reply in fleet.broadcast(remaining, "CLUSTER", "NODES").values()]
 
 
 def query_live_node_ids(fleet: ClientPool, gone: Sequence[Endpoint]) -> dict[Endpoint, str]:
@@ -158,7 +148,7 @@ def await_forgettable_nodes(
     alive = query_live_node_ids(fleet, gone)
     deadline = Deadline(seconds)
     while True:
-        seen = query_cluster_views(fleet, remaining)
+        seen = list(fleet.query_cluster_views(remaining).values())
         try:
             return seen, forget.plan_node_removal(seen, gone, alive)
         except OperationError:
@@ -174,7 +164,7 @@ def forget_nodes(fleet: ClientPool, remaining: Sequence[Endpoint], ids: Sequence
         for reply in (reply for results in replies.values() for reply in results):
             if not (isinstance(reply, ReplyError) and "Unknown node" in reply.problem):
                 raise_on_error(reply)
-        known = {node.id for view in query_cluster_views(fleet, remaining) for node in view.nodes}
+        known = {node.id for view in fleet.query_cluster_views(remaining).values() for node in view.nodes}
         left = known.intersection(ids)
         if not left:
             return
@@ -185,10 +175,8 @@ def forget_nodes(fleet: ClientPool, remaining: Sequence[Endpoint], ids: Sequence
 
 def run(module: AnsibleModule) -> dict[str, Any]:
     """Remove the lost nodes and return the module result."""
-    remaining, gone = (
-        resolve_node_addresses(module.params["nodes"]),
-        resolve_node_addresses(module.params["failed_nodes"]),
-    )
+    remaining = [resolve_node_endpoint(item) for item in module.params["nodes"]]
+    gone = [resolve_node_endpoint(item) for item in module.params["failed_nodes"]]
     with ClientPool(connection.parse_connection_options(module.params)) as fleet:
         for error in fleet.connect(remaining).values():
             raise error

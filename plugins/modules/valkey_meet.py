@@ -91,8 +91,7 @@ from ..module_utils.valkey import connection, meet_planner
 from ..module_utils.valkey.connection import ClientPool, Endpoint
 from ..module_utils.valkey.convergence import ConvergenceWaiter, build_timeout_error
 from ..module_utils.valkey.module_runner import run_module
-from ..module_utils.valkey.node_options import NODE_OPTIONS, resolve_address
-from ..module_utils.valkey.topology import ClusterView, parse_cluster_nodes
+from ..module_utils.valkey.node_options import NODE_OPTIONS, resolve_node_endpoint
 
 POLL_SECONDS = 0.2
 # The server abandons an unsuccessful handshake after the node timeout, so CLUSTER MEET is repeated.
@@ -110,7 +109,7 @@ def connect_reachable_nodes(fleet: ClientPool, items: Sequence[Mapping[str, Any]
     endpoints, unreachable = [], []
     for item in items:
         try:
-            endpoints.append(Endpoint(resolve_address(item["address"]), item["port"]))
+            endpoints.append(resolve_node_endpoint(item))
         except OperationError as error:
             unreachable.append(error.problem)
     errors = fleet.connect(endpoints)
@@ -127,20 +126,12 @@ def connect_reachable_nodes(fleet: ClientPool, items: Sequence[Mapping[str, Any]
     return reachable, unreachable
 
 
-def query_cluster_views(fleet: ClientPool, reachable: Sequence[Endpoint]) -> dict[Endpoint, ClusterView]:
-    """Return each server's view of the cluster. Raises ValkeyError."""
-    return {
-        endpoint: parse_cluster_nodes(reply)
-        for endpoint, reply in fleet.broadcast(reachable, "CLUSTER", "NODES").items()
-    }
-
-
 def meet_until_converged(fleet: ClientPool, members: Sequence[Endpoint], seconds: float) -> None:
     """Repeat CLUSTER MEET from one server until the cluster converges. Raises OperationError, ValkeyError."""
     convergence = ConvergenceWaiter(fleet)
     deadline, next_request = Deadline(seconds), Deadline(0)
     while True:
-        planned = meet_planner.plan_meet(query_cluster_views(fleet, members))
+        planned = meet_planner.plan_meet(fleet.query_cluster_views(members))
         missing = convergence.find_unconverged_nodes(members, set())
         if not planned.others and not missing:
             return
@@ -157,7 +148,7 @@ def run(module: AnsibleModule) -> dict[str, Any]:
     """Reconnect the servers and return the module result."""
     with ClientPool(connection.parse_connection_options(module.params)) as fleet:
         reachable, unreachable = connect_reachable_nodes(fleet, module.params["nodes"])
-        seen = query_cluster_views(fleet, reachable)
+        seen = fleet.query_cluster_views(reachable)
         planned = meet_planner.plan_meet(seen)
         members = [endpoint for endpoint in reachable if endpoint not in planned.non_members]
         if planned.others and not module.check_mode:

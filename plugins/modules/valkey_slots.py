@@ -205,14 +205,12 @@ from ansible.module_utils.basic import AnsibleModule
 from ..module_utils.errors import OperationError
 from ..module_utils.valkey import connection, slot_ranges
 from ..module_utils.valkey.cluster_planner import NodeStates
-from ..module_utils.valkey.cluster_state import ClusterClient
 from ..module_utils.valkey.connection import ClientPool, Endpoint
 from ..module_utils.valkey.module_runner import run_module
 from ..module_utils.valkey.node_options import resolve_address
 from ..module_utils.valkey.resharding import reconciler
 from ..module_utils.valkey.resharding.reconciler import Reconciler
 from ..module_utils.valkey.slot_assignment import AssignmentPlanner, AssignmentRequest
-from ..module_utils.valkey.topology import parse_cluster_nodes
 
 SLOTS_OF_NODE = {"node": {"type": "str", "required": True}, "slots": {"type": "str", "required": True}}
 REQUEST_OPTIONS = ("layout", "weights", "drain", "pins")
@@ -272,7 +270,7 @@ def _parse_weights(items: Mapping[str, Any]) -> dict[str, Fraction]:
 
 def connect_to_members(fleet: ClientPool, entry: Endpoint) -> list[Endpoint]:
     """Connect to all members except failed ones without slots, and return their endpoints. Raises ValkeyError, OperationError."""
-    view = parse_cluster_nodes(fleet.get_client(entry).run_command("CLUSTER", "NODES"))
+    view = fleet.get_client(entry).query_cluster_view()
     if view.is_isolated and not view.myself.slots:
         raise OperationError(
             f"{entry} is not part of a cluster", "Create a cluster with valkey_cluster, or specify a cluster member."
@@ -309,8 +307,7 @@ def run(module: AnsibleModule) -> dict[str, Any]:
     request = parse_assignment_request(params)
     with ClientPool(connection.parse_connection_options(params)) as fleet:
         endpoints = connect_to_members(fleet, Endpoint(resolve_address(params["host"]), params["port"]))
-        cluster = ClusterClient(fleet, endpoints, wait_timeout=params["wait_timeout"])
-        loop = Reconciler(params, cluster, lambda states: AssignmentPlanner(request, states, params["names"]))
+        loop = Reconciler(params, fleet, endpoints, lambda states: AssignmentPlanner(request, states, params["names"]))
         states, planner, result = loop.run(module.check_mode)
     return {**result, "nodes": describe_primaries(states, planner.names)}
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from fractions import Fraction
 
 from ..errors import OperationError
@@ -15,8 +15,8 @@ from .connection import Endpoint
 from .functions import PlannedLibraryLoad
 from .placement import Candidate, Placement
 from .slot_planner import SlotDistribution, SlotMove
-from .slot_ranges import Ranges, SlotRange
-from .topology import ClusterView, ServerInfo
+from .slot_ranges import Ranges
+from .topology import ClusterView, DisplayNames, ServerInfo
 
 
 class SlotConflictError(OperationError):
@@ -69,6 +69,11 @@ class NodeState:
 NodeStates = Mapping[Endpoint, NodeState]
 
 
+def map_node_endpoints(states: NodeStates) -> dict[str, Endpoint]:
+    """Return the endpoints by node ID."""
+    return {state.id: endpoint for endpoint, state in states.items()}
+
+
 @dataclass(frozen=True)
 class ClusterPlan:
     """The steps to apply, in order. Nodes are identified by ID.
@@ -96,45 +101,26 @@ class ClusterPlan:
     @property
     def is_empty(self) -> bool:
         """True if there is nothing to do."""
-        return not any(
-            (
-                self.restore_gossip,
-                self.meet,
-                self.stabilize,
-                self.repair,
-                self.reset,
-                self.promote,
-                self.assign,
-                self.replicate,
-                self.move,
-                self.forget,
-            )
-        )
+        return self == ClusterPlan(is_new_cluster=self.is_new_cluster)
 
     def format_steps(self, names: Mapping[str, str]) -> list[str]:
         """Format the plan for display, one line per step."""
-
-        def get_display_name(node: str) -> str:
-            return names.get(node, node)
-
+        names = DisplayNames(names)
         return [
-            *(f"restore the ping interval of {get_display_name(node)}" for node in self.restore_gossip),
-            *(f"meet {get_display_name(node)}" for node in self.meet),
+            *(f"restore the ping interval of {names[node]}" for node in self.restore_gossip),
+            *(f"meet {names[node]}" for node in self.meet),
             *(
-                f"clear the migration state of {slot_ranges.format_ranges(marked)} on {get_display_name(node)}"
+                f"clear the migration state of {slot_ranges.format_ranges(marked)} on {names[node]}"
                 for node, marked in self.stabilize.items()
             ),
             *(f"finish {line}" for line in slot_planner.format_moves(self.repair, names)),
-            *(f"reset replica {get_display_name(node)} and make it the primary of a new shard" for node in self.reset),
-            *(f"fail over {get_display_name(old)} -> {get_display_name(new)}" for old, new in self.promote.items()),
-            *(f"{move.slots} -> {get_display_name(move.target)}" for move in self.assign),
-            *(f"load library {item.name} on {get_display_name(item.node)}" for item in self.load),
+            *(f"reset replica {names[node]} and make it the primary of a new shard" for node in self.reset),
+            *(f"fail over {names[old]} -> {names[new]}" for old, new in self.promote.items()),
+            *(f"{move.slots} -> {names[move.target]}" for move in self.assign),
+            *(f"load library {item.name} on {names[item.node]}" for item in self.load),
             *slot_planner.format_moves(self.move, names),
-            *(
-                f"{get_display_name(replica)} replicates {get_display_name(primary)}"
-                for replica, primary in self.replicate.items()
-            ),
-            *(f"forget {get_display_name(node)}" for node in self.forget),
+            *(f"{names[replica]} replicates {names[primary]}" for replica, primary in self.replicate.items()),
+            *(f"forget {names[node]}" for node in self.forget),
         ]
 
 
@@ -159,10 +145,10 @@ def validate_declared_nodes(declared: Sequence[DeclaredNode]) -> None:
             )
 
 
-def map_display_names(declared: Sequence[DeclaredNode], states: NodeStates) -> dict[str, str]:
+def map_display_names(declared: Sequence[DeclaredNode], states: NodeStates) -> DisplayNames:
     """Return display names by node ID. Undeclared nodes are shown as address:port."""
     names = {node.id: node.endpoint for state in states.values() for node in state.view.members if node.has_address}
-    return {**names, **{states[node.endpoint].id: node.name for node in declared if node.endpoint in states}}
+    return DisplayNames(names | {states[node.endpoint].id: node.name for node in declared if node.endpoint in states})
 
 
 class _NodeIndex:
@@ -176,18 +162,12 @@ class _NodeIndex:
         self.names = map_display_names(declared, states)
         self.present = [state_id for state_id, node in self.node_of.items() if node.present]
 
-    def _get_display_name(self, node: str) -> str:
-        return self.names.get(node, node)
-
     def check_unique_ids(self) -> None:
         """Reject a node that is declared twice."""
         seen: dict[str, DeclaredNode] = {}
         for node in self.declared:
             state = self.states.get(node.endpoint)
-            if state is None:
-                continue
-            other = seen.setdefault(state.id, node)
-            if other is not node:
+            if state and (other := seen.setdefault(state.id, node)) is not node:
                 raise OperationError(
                     f"{node.endpoint} and {other.endpoint} are the same node, {state.id}", "List each node only once."
                 )
@@ -203,7 +183,7 @@ class _NodeIndex:
                     dead[node.id] = None
                     continue
                 raise OperationError(
-                    f"{self._get_display_name(state.id)} belongs to a cluster that includes undeclared node {node.endpoint} ({node.id}"
+                    f"{self.names[state.id]} belongs to a cluster that includes undeclared node {node.endpoint} ({node.id}"
                     f"{', down' if node.is_failed else ''}{', owns slots' if node.slots else ''})",
                     "Declare the node as present or absent. If it has failed and owns no slots, set forget_failed to remove it.",
                 )
@@ -228,15 +208,15 @@ class _NodeIndex:
         if clash:
             smallest, *others = sorted(formed, key=len)
             raise OperationError(
-                f"{', '.join(sorted(self._get_display_name(node) for node in smallest))} and"
-                f" {', '.join(sorted(self._get_display_name(node) for node in others[-1]))} belong to different clusters",
+                f"{', '.join(sorted(self.names[node] for node in smallest))} and"
+                f" {', '.join(sorted(self.names[node] for node in others[-1]))} belong to different clusters",
                 "Declare nodes from only one cluster. To move a node to another cluster, run CLUSTER RESET HARD on it first.",
             )
         for node in self.present:
             state = self.by_id[node]
             if state.view.is_isolated and state.server.keys and not state.view.myself.slots:
                 raise OperationError(
-                    f"{self._get_display_name(node)} is not empty: it contains {format_count(state.server.keys, 'key')}",
+                    f"{self.names[node]} is not empty: it contains {format_count(state.server.keys, 'key')}",
                     "Run FLUSHALL on the node, or remove it from the list of nodes.",
                 )
 
@@ -279,23 +259,16 @@ class ClusterPlanner:
         self._nodes.check_single_cluster()
         owned = collect_owned_slots(self._nodes.list_member_states())
         requested = placement.plan_placement(self._build_role_candidates(owned), self._replicas)
-        repair = plan_slot_repair(self._nodes.by_id, owned, self._nodes.names)
+        gossip = tuple(node for node, state in self._nodes.by_id.items() if state.original_sync_delay is not None)
+        repair = plan_slot_repair(self._nodes.by_id, owned, self.names)
         if not repair.is_empty:
-            repair_moves = merge_adjacent_moves(repair.moves)
-            return ClusterPlan(
-                restore_gossip=self._plan_gossip_restore(),
-                meet=self._plan_joins(),
-                stabilize=repair.stabilize,
-                repair=repair_moves,
-                assign=repair.assign,
-            )
-        reset = self._plan_replica_resets(requested)
-        if reset:
-            return ClusterPlan(restore_gossip=self._plan_gossip_restore(), reset=reset)
+            return replace(repair, restore_gossip=gossip, meet=self._plan_joins())
+        if reset := self._plan_replica_resets(requested):
+            return ClusterPlan(restore_gossip=gossip, reset=reset)
         distribution = self._plan_slot_distribution(owned, requested)
         draining = {move.source for move in distribution.moves}
         return ClusterPlan(
-            restore_gossip=self._plan_gossip_restore(),
+            restore_gossip=gossip,
             meet=self._plan_joins(),
             promote=requested.promotions,
             assign=distribution.assignments,
@@ -321,15 +294,15 @@ class ClusterPlanner:
             for node, primary in shard_of.items()
             if primary in self._nodes.by_id and self._has_newer_major_version(node, primary)
         }
-        seats = []
+        candidates = []
         for node in self._nodes.present:
             declared, primary = self._nodes.node_of[node], shard_of[node]
             hint = declared.role
             if primary in bound:
                 # Do not demote a primary that runs an older version than its replica, because it could not replicate from it.
                 hint = placement.PRIMARY if node == primary else ""
-            seats.append(Candidate(node, declared.host, declared.zone, hint, primary if primary in owned else ""))
-        return seats
+            candidates.append(Candidate(node, declared.host, declared.zone, hint, primary if primary in owned else ""))
+        return candidates
 
     def _has_newer_major_version(self, node: str, other: str) -> bool:
         return self._nodes.by_id[node].server.version[:1] > self._nodes.by_id[other].server.version[:1]
@@ -382,9 +355,6 @@ class ClusterPlanner:
         joining = [node for node in self._nodes.present if node not in core or node not in known]
         return tuple(joining or self._nodes.present)
 
-    def _plan_gossip_restore(self) -> tuple[str, ...]:
-        return tuple(node for node, state in self._nodes.by_id.items() if state.original_sync_delay is not None)
-
     def _plan_removals(self, draining: Iterable[str]) -> list[str]:
         return [
             node
@@ -426,13 +396,14 @@ def collect_owned_slots(states: Iterable[NodeState]) -> dict[str, Ranges]:
 
 def plan_slot_repair(
     by_id: Mapping[str, NodeState], owned: Mapping[str, Ranges], names: Mapping[str, str]
-) -> slot_repair.RepairPlan:
+) -> ClusterPlan:
     """Plan the repair of open and unowned slots. Raises OperationError."""
     owner_of = {slot: node for node, claimed in owned.items() for slot in slot_ranges.iter_slots(claimed)}
     members = {
         node: slot_repair.NodeSlotState(state.view.myself, state.slot_key_counts) for node, state in by_id.items()
     }
-    return slot_repair.RepairPlanner(members, owner_of, names).plan()
+    repair = slot_repair.RepairPlanner(members, owner_of, names).plan()
+    return ClusterPlan(stabilize=repair.stabilize, repair=merge_adjacent_moves(repair.moves), assign=repair.assign)
 
 
 def merge_adjacent_moves(moves: Sequence[SlotMove]) -> tuple[SlotMove, ...]:
@@ -449,23 +420,14 @@ def merge_adjacent_moves(moves: Sequence[SlotMove]) -> tuple[SlotMove, ...]:
 
 def format_topology(states: NodeStates, names: Mapping[str, str]) -> list[str]:
     """Format the topology for diff output, one line per node."""
-    lines = []
-    for state in states.values():
-        me = state.view.myself
-        name = names.get(me.id, me.id)
-        if state.view.is_isolated and not me.slots:
-            lines.append(f"{name} alone")
-        elif me.is_replica:
-            lines.append(f"{name} replica of {names.get(me.primary_id or '', me.primary_id)}")
-        else:
-            lines.append(f"{name} primary {slot_ranges.format_ranges(me.slots) or 'without slots'}")
-    return sorted(lines)
+    alone = [state.id for state in states.values() if state.view.is_isolated and not state.view.myself.slots]
+    return format_planned_topology(states, ClusterPlan(), names, alone)
 
 
 def format_planned_topology(
     states: NodeStates, plan: ClusterPlan, names: Mapping[str, str], leaving: Iterable[str] = ()
 ) -> list[str]:
-    """Format the topology that results from a plan, like format_topology. leaving: IDs of the nodes being removed."""
+    """Format the topology that results from a plan, one line per node. leaving: IDs of the nodes that end up outside the cluster."""
     primary_of = {state.id: state.view.myself.primary_id for state in states.values()}
     owned = {state.id: set(slot_ranges.iter_slots(state.view.myself.slots)) for state in states.values()}
     for old, new in plan.promote.items():
@@ -474,7 +436,7 @@ def format_planned_topology(
             primary_of[replica] = new if primary == old else primary
         primary_of[new], primary_of[old] = None, new
     for move in (*plan.repair, *plan.assign, *plan.move):
-        moved = set(slot_ranges.iter_slots([SlotRange(move.first, move.last)]))
+        moved = set(slot_ranges.iter_slots([move.slots]))
         for claimed in owned.values():
             claimed.difference_update(moved)
         owned[move.target] |= moved

@@ -5,79 +5,43 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
-from typing import Any
 
-from . import databases, gossip_settings, slot_ranges, slot_repair
+from . import databases, slot_ranges, slot_repair
 from .cluster_planner import NodeState, NodeStates
-from .connection import ClientPool, Endpoint, ValkeyError, raise_on_error
-from .convergence import ConvergenceWaiter
-from .membership import MembershipManager
+from .connection import ClientPool, Endpoint, ValkeyError
+from .gossip_settings import PING_INTERVAL, decode_original_sync_delay
 from .migration import MigrationPrimary
-from .slot_planner import SlotMove
 from .topology import (
     DATABASES_SETTING,
     parse_cluster_nodes,
-    parse_info,
-    parse_keyspace,
     parse_server_info,
-    parse_server_version,
 )
 
 
-class ClusterClient:
-    """A client that observes and changes the servers of one cluster.
-
-    wait_timeout: convergence timeout in seconds.
-    """
-
-    def __init__(self, fleet: ClientPool, endpoints: Iterable[Endpoint], *, wait_timeout: float = 120.0) -> None:
-        self.fleet = fleet
-        self.endpoints = tuple(endpoints)
-        self.convergence = ConvergenceWaiter(fleet, wait_timeout=wait_timeout)
-        self.membership = MembershipManager(fleet, self.convergence)
-
-    def query_node_states(self) -> dict[Endpoint, NodeState]:
-        """Read the state of every server. Raises ValkeyError."""
-        replies = self.fleet.run_pipelines(
-            {
-                endpoint: [
-                    ("CLUSTER", "NODES"),
-                    ("INFO",),
-                    ("CONFIG", "GET", gossip_settings.PING_INTERVAL),
-                    ("CONFIG", "GET", DATABASES_SETTING),
-                ]
-                for endpoint in self.endpoints
-            }
+def query_node_states(fleet: ClientPool, endpoints: Iterable[Endpoint]) -> dict[Endpoint, NodeState]:
+    """Read the state of every server, including its key counts for slots with unclear ownership. Raises ValkeyError."""
+    commands = [("CLUSTER", "NODES"), ("INFO",), ("CONFIG", "GET", PING_INTERVAL), ("CONFIG", "GET", DATABASES_SETTING)]
+    states = {
+        endpoint: NodeState(
+            parse_cluster_nodes(view),
+            parse_server_info(info),
+            decode_original_sync_delay(interval),
+            databases=databases.parse_database_count(number),
         )
-        return self._add_key_counts({endpoint: _parse_node_state(reply) for endpoint, reply in replies.items()})
-
-    def query_versions(self) -> dict[Endpoint, tuple[int, ...]]:
-        """Return the version of every server. Raises ValkeyError."""
-        replies = self.fleet.broadcast(self.endpoints, "INFO", "server")
-        return {endpoint: parse_server_version(parse_info(reply)) for endpoint, reply in replies.items()}
-
-    def _add_key_counts(self, states: dict[Endpoint, NodeState]) -> dict[Endpoint, NodeState]:
-        """Add each server's key counts, across all databases, for slots with unclear ownership."""
-        nodes = [state.view.myself for state in states.values()]
-        owned = {slot for node in nodes for slot in slot_ranges.iter_slots(node.slots)}
-        ambiguous = sorted(slot_repair.find_ambiguous_slots(nodes, owned))
-        if not ambiguous:
-            return states
-        replies = self.fleet.run_pipelines(
-            {
-                e: databases.build_key_count_commands(ambiguous, state.server.used_databases)
-                for e, state in states.items()
-            }
-        )
-        by_slot = {
-            e: databases.parse_key_counts(ambiguous, states[e].server.used_databases, answers)
-            for e, answers in replies.items()
-        }
-        key_counts = {
-            e: {slot: databases.sum_key_counts(numbers) for slot, numbers in counts.items()}
-            for e, counts in by_slot.items()
-        }
-        return {endpoint: replace(state, slot_key_counts=key_counts[endpoint]) for endpoint, state in states.items()}
+        for endpoint, (view, info, interval, number) in fleet.run_commands(dict.fromkeys(endpoints, commands)).items()
+    }
+    nodes = [state.view.myself for state in states.values()]
+    owned = {slot for node in nodes for slot in slot_ranges.iter_slots(node.slots)}
+    ambiguous = sorted(slot_repair.find_ambiguous_slots(nodes, owned))
+    if not ambiguous:
+        return states
+    used = {endpoint: state.server.used_databases for endpoint, state in states.items()}
+    requests = {endpoint: databases.build_key_count_commands(ambiguous, used[endpoint]) for endpoint in states}
+    for endpoint, replies in fleet.run_pipelines(requests).items():
+        counts = databases.parse_key_counts(ambiguous, used[endpoint], replies)
+        totals = {slot: sum(numbers.values()) for slot, numbers in counts.items()}
+        states[endpoint] = replace(states[endpoint], slot_key_counts=totals)
+    return states
 
 
 def query_reachable_states(
@@ -92,9 +56,7 @@ def query_reachable_states(
             fleet.get_client(endpoint).run_command("INFO", "server")
         except ValkeyError as error:
             errors[endpoint] = error.problem
-    return ClusterClient(
-        fleet, [endpoint for endpoint in endpoints if endpoint not in errors]
-    ).query_node_states(), errors
+    return query_node_states(fleet, [endpoint for endpoint in endpoints if endpoint not in errors]), errors
 
 
 def has_converged(states: NodeStates, endpoints: Iterable[Endpoint]) -> bool:
@@ -124,27 +86,6 @@ def build_migration_members(states: NodeStates) -> dict[str, MigrationPrimary]:
         me = state.view.myself
         address = me.address or known[state.id].address
         members[state.id] = MigrationPrimary(
-            state.id, endpoint, address, me.port, state.server.version, bool(me.slots), state.databases
+            endpoint, address, me.port, state.server.version, bool(me.slots), state.databases
         )
     return members
-
-
-def count_keys_in_slots(fleet: ClientPool, endpoint: Endpoint, moves: Iterable[SlotMove]) -> int:
-    """Count a server's keys in the slots to be moved, across all databases. Raises ValkeyError."""
-    client = fleet.get_client(endpoint)
-    slots = [slot for move in moves for slot in slot_ranges.iter_slots([move.slots])]
-    used_databases = parse_keyspace(parse_info(client.run_command("INFO", "keyspace")))
-    counts = databases.parse_key_counts(
-        slots, used_databases, client.run_pipeline(databases.build_key_count_commands(slots, used_databases))
-    )
-    return sum(databases.sum_key_counts(numbers) for numbers in counts.values())
-
-
-def _parse_node_state(replies: Sequence[Any]) -> NodeState:
-    nodes, info, interval, number = (raise_on_error(reply) for reply in replies)
-    return NodeState(
-        parse_cluster_nodes(nodes),
-        parse_server_info(info),
-        gossip_settings.decode_original_sync_delay(interval),
-        databases=databases.parse_database_count(number),
-    )

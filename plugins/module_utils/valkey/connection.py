@@ -197,6 +197,12 @@ class Client:
             replies.extend(self.receive(command) for command in chunk)
         return replies
 
+    def run_raw_pipeline(self, commands: Sequence[Command]) -> list[Any]:
+        """Like run_pipeline, but send all commands at once and do not decode the replies."""
+        self.send(commands)
+        replies = ((command, self.receive_raw()) for command in commands)
+        return [ReplyError(self.endpoint, c, str(r)) if isinstance(r, Exception) else r for c, r in replies]
+
     def query_cluster_view(self) -> ClusterView:
         """Return the server's view of the cluster. Raises ValkeyError, OperationError."""
         return parse_cluster_nodes(self.run_command("CLUSTER", "NODES"))

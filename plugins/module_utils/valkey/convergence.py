@@ -3,18 +3,23 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
+from functools import partial
 from typing import Any
 
 from ..errors import OperationError
 from ..host.polling import Deadline
 from . import slot_ranges
-from .connection import ClientPool, Endpoint, ReplyError
+from .connection import ClientPool, Command, Endpoint, ReplyError
 from .topology import TopologySummary, parse_cluster_nodes, parse_info, parse_topology_summary
 
 POLL_SECONDS = 0.03
 TRANSIENT_ERRORS = ("LOADING", "MASTERDOWN", "BUSY")
+CLUSTER_INFO, CLUSTER_NODES, REPLICATION_INFO = ("CLUSTER", "INFO"), ("CLUSTER", "NODES"), ("INFO", "replication")
+
+# Yields the reasons why the server that sent a reply has not converged.
+ReplyCheck = Callable[[str], Iterable[str]]
 
 
 @dataclass(frozen=True)
@@ -35,169 +40,149 @@ def build_timeout_error(seconds: float, disagreements: Sequence[ConvergenceProbl
 
 
 class ConvergenceWaiter:
-    """Convergence checks. wait_timeout is the maximum number of seconds to wait for each condition."""
+    """Convergence checks. wait_timeout is the maximum number of seconds to wait for each condition.
+
+    The methods raise ValkeyError, and OperationError if they time out.
+    """
 
     def __init__(self, fleet: ClientPool, *, wait_timeout: float = 120.0) -> None:
         self.fleet = fleet
         self.wait_timeout = wait_timeout
 
     def await_topology_agreement(self, endpoints: Sequence[Endpoint], replicas: Iterable[str] = ()) -> None:
-        """Wait until the servers agree on membership, slot owners, roles and epochs, and the replication links are up.
-
-        replicas: IDs of the replicas to wait for. Raises OperationError after wait_timeout, ValkeyError.
-        """
+        """Wait until the servers agree on membership, slot owners, roles and epochs, and the links of these replica IDs are up."""
         self._poll_until_converged(lambda: self.find_unconverged_nodes(endpoints, set(replicas)), len(endpoints))
 
     def await_serving_requests(self, endpoints: Sequence[Endpoint]) -> None:
         """Wait until the servers accept requests. After a restart or network partition, a server returns CLUSTERDOWN for up to 5 s.
 
-        Source: clusterUpdateState of Valkey 8.1 (CLUSTER_WRITABLE_DELAY, CLUSTER_MAX_REJOIN_DELAY). Raises OperationError after
-        wait_timeout, ValkeyError.
+        Source: clusterUpdateState of Valkey 8.1 (CLUSTER_WRITABLE_DELAY, CLUSTER_MAX_REJOIN_DELAY).
         """
         self._poll_until_converged(lambda: self.find_clusterdown_nodes(endpoints), len(endpoints))
 
     def await_cluster_ok(self, endpoints: Sequence[Endpoint]) -> None:
-        """Wait for full membership and, if all slots are assigned, for cluster_state ok. Raises OperationError on timeout, ValkeyError."""
-        self._poll_until_converged(lambda: self._find_unready_nodes(endpoints), len(endpoints))
+        """Wait for full membership and, if all slots are assigned, for cluster_state ok."""
+        self._await_check(endpoints, CLUSTER_INFO, partial(_check_ready, members=len(endpoints)))
 
     def await_node_discovery(self, endpoints: Sequence[Endpoint]) -> None:
-        """Wait until every server has discovered all nodes and slot owners. Raises OperationError after wait_timeout, ValkeyError."""
-        self._poll_until_converged(lambda: self._find_incomplete_views(endpoints), len(endpoints))
+        """Wait until every server has discovered all nodes and slot owners."""
+        self._await_check(endpoints, CLUSTER_INFO, partial(_check_discovery, members=len(endpoints)))
 
     def await_slot_owners(self, endpoints: Sequence[Endpoint], slots: Iterable[int]) -> None:
         """Wait until every server lists an owner for these slots. A server rejects keys in slots that it considers unassigned.
 
         A recent CLUSTER ADDSLOTS takes time to propagate through gossip.
         Source: getNodeByQuery of Valkey 8.1 (CLUSTER_REDIR_DOWN_UNBOUND, "CLUSTERDOWN Hash slot not served").
-        Raises OperationError after wait_timeout, ValkeyError.
         """
-        wanted = frozenset(slots)
-        self._poll_until_converged(lambda: self._find_unowned_slots(endpoints, wanted), len(endpoints))
+        self._await_check(endpoints, CLUSTER_NODES, partial(_check_slot_owners, slots=frozenset(slots)))
 
     def await_replication_links(self, replicas: Sequence[Endpoint]) -> None:
-        """Wait until replicas stream from their primaries. Raises OperationError after wait_timeout, ValkeyError."""
-        self._poll_until_converged(lambda: self._find_broken_links(replicas), len(replicas))
+        """Wait until replicas stream from their primaries."""
+        self._await_check(replicas, REPLICATION_INFO, _check_replication_link)
 
     def await_failure_flags_cleared(self, endpoints: Sequence[Endpoint], nodes: Collection[str]) -> None:
-        """Wait until no server flags these node IDs as failed. Raises OperationError after wait_timeout, ValkeyError.
+        """Wait until no server flags these node IDs as failed.
 
         A primary that has returned keeps the flag for up to twice the node timeout, and its replica can be elected until then.
         Source: clearNodeFailureIfNeeded of Valkey 8.1.
         """
-        self._poll_until_converged(
-            lambda: _find_failure_flags(self._query_servers(endpoints, "CLUSTER", "NODES"), nodes), len(endpoints)
-        )
+        self._await_check(endpoints, CLUSTER_NODES, partial(_check_failure_flags, nodes=nodes))
 
     def await_promotion(self, endpoint: Endpoint) -> None:
-        """Wait until a server is a primary. Raises OperationError after wait_timeout, ValkeyError."""
-        deadline = Deadline(self.wait_timeout)
-        while not parse_cluster_nodes(
-            self.fleet.get_client(endpoint).run_command("CLUSTER", "NODES")
-        ).myself.is_primary:
-            if not deadline.wait_to_retry(POLL_SECONDS):
-                reason = ConvergenceProblem(endpoint, "did not take over from its primary")
-                raise build_timeout_error(deadline.elapsed, [reason])
+        """Wait until a server is a primary."""
+        self._await_check([endpoint], CLUSTER_NODES, _check_promotion)
 
     def find_unconverged_nodes(self, endpoints: Sequence[Endpoint], replicas: set[str]) -> list[ConvergenceProblem]:
-        """Return the current disagreements, running the cheapest checks first. Raises ValkeyError."""
-        return self._find_unready_nodes(endpoints) or self._find_differing_views(endpoints, replicas)
-
-    def _find_unready_nodes(self, endpoints: Sequence[Endpoint]) -> list[ConvergenceProblem]:
-        missing = []
-        for endpoint, reply in self._query_servers(endpoints, "CLUSTER", "INFO").items():
-            if isinstance(reply, ReplyError):
-                missing.append(ConvergenceProblem(endpoint, reply.problem))
-                continue
-            info = parse_info(reply)
-            if int(info["cluster_known_nodes"]) < len(endpoints):
-                missing.append(
-                    ConvergenceProblem(endpoint, f"lists {info['cluster_known_nodes']} of {len(endpoints)} nodes")
-                )
-            elif info["cluster_state"] != "ok" and int(info["cluster_slots_assigned"]) == slot_ranges.SLOT_COUNT:
-                missing.append(ConvergenceProblem(endpoint, "cluster_state is not ok"))
-        return missing
-
-    def _find_incomplete_views(self, endpoints: Sequence[Endpoint]) -> list[ConvergenceProblem]:
-        missing = []
-        for endpoint, reply in self._query_servers(endpoints, "CLUSTER", "INFO").items():
-            info = {} if isinstance(reply, ReplyError) else parse_info(reply)
-            nodes, slots = (int(info.get(name, 0)) for name in ("cluster_known_nodes", "cluster_slots_assigned"))
-            if nodes < len(endpoints) or slots < slot_ranges.SLOT_COUNT:
-                missing.append(
-                    ConvergenceProblem(endpoint, f"lists {nodes} of {len(endpoints)} nodes and {slots} assigned slots")
-                )
-        return missing
-
-    def _find_unowned_slots(self, endpoints: Sequence[Endpoint], slots: frozenset[int]) -> list[ConvergenceProblem]:
-        missing = []
-        for endpoint, reply in self._query_servers(endpoints, "CLUSTER", "NODES").items():
-            unknown = slots if isinstance(reply, ReplyError) else slots - parse_cluster_nodes(reply).slot_owners.keys()
-            if unknown:
-                missing.append(ConvergenceProblem(endpoint, f"lists no owner for slot {min(unknown)}"))
-        return missing
-
-    def _find_differing_views(self, endpoints: Sequence[Endpoint], replicas: set[str]) -> list[ConvergenceProblem]:
-        replies = self._query_servers(endpoints, "CLUSTER", "NODES")
-        errors = [ConvergenceProblem(e, r.problem) for e, r in replies.items() if isinstance(r, ReplyError)]
-        if errors:
+        """Return the current disagreements, running the cheapest checks first."""
+        if unready := self._run_check(endpoints, CLUSTER_INFO, partial(_check_ready, members=len(endpoints))):
+            return unready
+        replies = self._query_servers(endpoints, CLUSTER_NODES)
+        if errors := [ConvergenceProblem(e, r.problem) for e, r in replies.items() if isinstance(r, ReplyError)]:
             return errors
         summaries = {endpoint: parse_topology_summary(reply) for endpoint, reply in replies.items()}
-        missing = [
-            ConvergenceProblem(e, reason)
-            for e, summary in summaries.items()
-            if (reason := _describe_link_problem(summary))
-        ]
+        problems = [ConvergenceProblem(e, reason) for e, s in summaries.items() for reason in _check_bus_links(s)]
         common = next(iter(summaries.values())).signature
-        missing += [
+        problems += [
             ConvergenceProblem(e, "reports a different topology") for e, s in summaries.items() if s.signature != common
         ]
-        return missing or self._find_broken_links([e for e, summary in summaries.items() if summary.me in replicas])
-
-    def _find_broken_links(self, endpoints: Sequence[Endpoint]) -> list[ConvergenceProblem]:
-        replies = self._query_servers(endpoints, "INFO", "replication")
-        return [
-            ConvergenceProblem(endpoint, "replication link is down")
-            for endpoint, reply in replies.items()
-            if isinstance(reply, ReplyError) or parse_info(reply).get("master_link_status") != "up"
-        ]
+        attached = [endpoint for endpoint, summary in summaries.items() if summary.me in replicas]
+        return problems or self._run_check(attached, REPLICATION_INFO, _check_replication_link)
 
     def find_clusterdown_nodes(self, endpoints: Sequence[Endpoint]) -> list[ConvergenceProblem]:
-        """Return the servers whose cluster_state is not ok. Raises ValkeyError."""
-        replies = self._query_servers(endpoints, "CLUSTER", "INFO")
+        """Return the servers whose cluster_state is not ok."""
+        return self._run_check(endpoints, CLUSTER_INFO, _check_cluster_state)
+
+    def _await_check(self, endpoints: Sequence[Endpoint], command: Command, check: ReplyCheck) -> None:
+        self._poll_until_converged(lambda: self._run_check(endpoints, command, check), len(endpoints))
+
+    def _run_check(
+        self, endpoints: Sequence[Endpoint], command: Command, check: ReplyCheck
+    ) -> list[ConvergenceProblem]:
         return [
-            ConvergenceProblem(endpoint, "cluster_state is not ok")
-            for endpoint, reply in replies.items()
-            if isinstance(reply, ReplyError) or parse_info(reply)["cluster_state"] != "ok"
+            ConvergenceProblem(endpoint, reason)
+            for endpoint, reply in self._query_servers(endpoints, command).items()
+            for reason in ([reply.problem] if isinstance(reply, ReplyError) else check(reply))
         ]
 
-    def _poll_until_converged(self, missing: Callable[[], list[ConvergenceProblem]], servers: int) -> None:
+    def _poll_until_converged(self, find_problems: Callable[[], list[ConvergenceProblem]], servers: int) -> None:
         deadline = Deadline(self.wait_timeout)
-        while disagreements := missing():
+        while problems := find_problems():
             if not deadline.wait_to_retry(max(POLL_SECONDS, servers * 0.001)):
-                raise build_timeout_error(deadline.elapsed, disagreements)
+                raise build_timeout_error(deadline.elapsed, problems)
 
-    def _query_servers(self, endpoints: Sequence[Endpoint], *command: str) -> dict[Endpoint, Any]:
+    def _query_servers(self, endpoints: Sequence[Endpoint], command: Command) -> dict[Endpoint, Any]:
         """Query multiple servers. Transient errors are returned as ReplyError instead of being raised."""
         replies = {}
         for endpoint, [reply] in self.fleet.run_pipelines({e: [command] for e in endpoints}).items():
-            if isinstance(reply, ReplyError) and reply.problem.split(": ", 1)[-1].split(" ")[0] not in TRANSIENT_ERRORS:
+            if isinstance(reply, ReplyError) and reply.code not in TRANSIENT_ERRORS:
                 raise reply
             replies[endpoint] = reply
         return replies
 
 
-def _find_failure_flags(replies: Mapping[Endpoint, Any], nodes: Collection[str]) -> list[ConvergenceProblem]:
-    missing = []
-    for endpoint, reply in replies.items():
-        if isinstance(reply, ReplyError):
-            missing.append(ConvergenceProblem(endpoint, reply.problem))
-            continue
-        flagged = [node for node in parse_cluster_nodes(reply).nodes if node.is_failed and node.id in nodes]
-        missing += [ConvergenceProblem(endpoint, f"flags {node.address}:{node.port} as failed") for node in flagged]
-    return missing
+def _check_ready(reply: str, members: int) -> Iterator[str]:
+    info = parse_info(reply)
+    if int(info["cluster_known_nodes"]) < members:
+        yield f"lists {info['cluster_known_nodes']} of {members} nodes"
+    elif int(info["cluster_slots_assigned"]) == slot_ranges.SLOT_COUNT:
+        yield from _check_cluster_state(reply)
 
 
-def _describe_link_problem(summary: TopologySummary) -> str:
+def _check_cluster_state(reply: str) -> Iterator[str]:
+    if parse_info(reply)["cluster_state"] != "ok":
+        yield "cluster_state is not ok"
+
+
+def _check_discovery(reply: str, members: int) -> Iterator[str]:
+    info = parse_info(reply)
+    nodes, slots = int(info["cluster_known_nodes"]), int(info["cluster_slots_assigned"])
+    if nodes < members or slots < slot_ranges.SLOT_COUNT:
+        yield f"lists {nodes} of {members} nodes and {slots} assigned slots"
+
+
+def _check_slot_owners(reply: str, slots: frozenset[int]) -> Iterator[str]:
+    if unowned := slots - parse_cluster_nodes(reply).slot_owners.keys():
+        yield f"lists no owner for slot {min(unowned)}"
+
+
+def _check_replication_link(reply: str) -> Iterator[str]:
+    if parse_info(reply).get("master_link_status") != "up":
+        yield "replication link is down"
+
+
+def _check_failure_flags(reply: str, nodes: Collection[str]) -> Iterator[str]:
+    for node in parse_cluster_nodes(reply).nodes:
+        if node.is_failed and node.id in nodes:
+            yield f"flags {node.address}:{node.port} as failed"
+
+
+def _check_promotion(reply: str) -> Iterator[str]:
+    if not parse_cluster_nodes(reply).myself.is_primary:
+        yield "did not take over from its primary"
+
+
+def _check_bus_links(summary: TopologySummary) -> Iterator[str]:
     if summary.handshake:
-        return "handshake still in progress"
-    return f"has no link to {', '.join(summary.unlinked[:3])}" if summary.unlinked else ""
+        yield "handshake still in progress"
+    elif summary.unlinked:
+        yield f"has no link to {', '.join(summary.unlinked[:3])}"

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Support for multiple databases in cluster mode (`cluster-databases`, Valkey 9.0 and later). No I/O.
+"""Support for multiple databases in cluster mode (`cluster-databases`, Valkey 9.0 and later).
 
 A slot spans all databases, but CLUSTER COUNTKEYSINSLOT, CLUSTER GETKEYSINSLOT and MIGRATE only operate on the currently
 selected one (https://valkey.io/commands/cluster-countkeysinslot/).
@@ -7,10 +7,11 @@ selected one (https://valkey.io/commands/cluster-countkeysinslot/).
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Sequence
 from typing import Any
 
-from .connection import Command, raise_on_error
+from .connection import Client, Command, raise_on_error
+from .topology import parse_info, parse_keyspace
 
 
 def parse_database_count(reply: Sequence[str]) -> int:
@@ -39,6 +40,7 @@ def parse_key_counts(
     return counts
 
 
-def sum_key_counts(counts: Mapping[int, int]) -> int:
-    """Return a slot's key count across all databases."""
-    return sum(counts.values())
+def count_slot_keys(client: Client, slots: Collection[int]) -> dict[int, dict[int, int]]:
+    """Return a server's nonzero key counts by slot and database. Raises ValkeyError."""
+    used = parse_keyspace(parse_info(client.run_command("INFO", "keyspace")))
+    return parse_key_counts(slots, used, client.run_pipeline(build_key_count_commands(slots, used)))

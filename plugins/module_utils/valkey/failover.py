@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from ..errors import OperationError
 from . import slot_ranges
-from .topology import ClusterNode, ClusterView, ServerInfo
+from .topology import ClusterNode, ClusterView, Endpoint, ServerInfo
 
 PLANNED = "planned"
 FORCE = "force"
@@ -170,11 +170,11 @@ def _describe_data_loss_risk(mode: str, replica: ClusterNode, primary: ClusterNo
 
 
 def list_outdated_views(
-    views: Mapping[str, ClusterView], decision: FailoverPlan, slots: slot_ranges.Ranges
+    views: Mapping[Endpoint, ClusterView], decision: FailoverPlan, slots: slot_ranges.Ranges
 ) -> list[str]:
     """Return a message for each member whose view does not reflect the failover yet.
 
-    views: keyed by display name. slots: the slots owned by the old primary.
+    slots: the slots owned by the old primary.
     """
     outdated = []
     for name, view in sorted(views.items()):

@@ -13,7 +13,8 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from .connection import ClientPool, Endpoint, raise_on_error
+from .connection import ClientPool, Endpoint
+from .topology import parse_pairs
 
 LIST_COMMAND = ("FUNCTION", "LIST", "WITHCODE")
 
@@ -33,8 +34,7 @@ class PlannedLibraryLoad:
 
 def parse_libraries(reply: Sequence[Any]) -> dict[str, str]:
     """Parse a FUNCTION LIST WITHCODE reply, whose entries are maps or flat name/value lists."""
-    items = [item if isinstance(item, Mapping) else dict(zip(item[::2], item[1::2], strict=True)) for item in reply]
-    return {item["library_name"]: item["library_code"] for item in items}
+    return {item["library_name"]: item["library_code"] for item in map(parse_pairs, reply)}
 
 
 def read_libraries(fleet: ClientPool, endpoints: Iterable[Endpoint]) -> dict[Endpoint, dict[str, str]]:
@@ -77,9 +77,7 @@ def load_libraries(fleet: ClientPool, loads: Iterable[PlannedLibraryLoad], endpo
         # Invalid UTF-8 bytes were decoded as surrogates.
         code = item.code.encode("utf-8", "surrogateescape")
         commands.setdefault(endpoint_of[item.node], []).append((*words, code))
-    for replies in fleet.run_pipelines(commands).values():
-        for reply in replies:
-            raise_on_error(reply)
+    fleet.run_commands(commands)
 
 
 def hash_library(code: str) -> str:

@@ -15,6 +15,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from .topology import parse_pairs
+
 PING_INTERVAL = "cluster-ping-interval"
 SYNC_DELAY = "repl-diskless-sync-delay"
 NODE_TIMEOUT = "cluster-node-timeout"
@@ -64,7 +66,7 @@ def _decode_ping_interval(value: int) -> int | None:
 
 def decode_original_sync_delay(reply: Sequence[str]) -> int | None:
     """Decode the original sync delay from a CONFIG GET reply. Return None if gossip is not accelerated."""
-    value = dict(zip(reply[::2], reply[1::2], strict=True)).get(PING_INTERVAL)
+    value = parse_pairs(reply).get(PING_INTERVAL)
     rest = None if value is None else _decode_ping_interval(int(value))
     return None if rest is None else rest % SHORTENED_OFFSET
 

@@ -14,7 +14,7 @@ from .cluster_planner import DeclaredNode, NodeState, NodeStates, map_display_na
 from .connection import Endpoint
 from .placement import count_tolerable_failures, find_quorum_risk_domains
 from .replication import RUNBOOK, SentinelGroup
-from .topology import DATABASES_SETTING, FULL_MEMORY_RATIO, ServerInfo, parse_keyspace
+from .topology import DATABASES_SETTING, FULL_MEMORY_RATIO, ServerInfo, can_evict_keys, parse_keyspace
 
 WRITE_SETTINGS = ("min-replicas-to-write", "stop-writes-on-bgsave-error", "save")
 RECONCILE_REMEDY = "Run site.yml (or valkey_cluster) to reconcile the cluster."
@@ -110,33 +110,21 @@ def check_primary_writable(name: str, info: Mapping[str, str], settings: Mapping
     """Report why a primary rejects writes, given its INFO and WRITE_SETTINGS. Source: processCommand in Valkey's server.c."""
     used, limit = int(info["used_memory"]) - int(info["mem_not_counted_for_evict"]), int(info["maxmemory"])
     policy, expiring = info["maxmemory_policy"], any(space.expiring for space in parse_keyspace(info).values())
-    reasons = []
-    if (
-        limit
-        and used >= FULL_MEMORY_RATIO * limit
-        and not policy.startswith(("allkeys", "volatile") if expiring else "allkeys")
-    ):
-        reasons.append(
-            (
-                f"OOM: {used >> 20} MiB used of {limit >> 20} MiB, policy {policy}",
-                "Increase maxmemory, add a shard, or delete keys.",
-            )
-        )
+
+    def build_finding(reason: str, remedy: str) -> Finding:
+        return Finding("writes_rejected", "critical", name, reason, "every primary accepts writes", remedy)
+
+    if limit and used >= FULL_MEMORY_RATIO * limit and not can_evict_keys(policy, volatile=expiring):
+        reason = f"OOM: {used >> 20} MiB used of {limit >> 20} MiB, policy {policy}"
+        yield build_finding(reason, "Increase maxmemory, add a shard, or delete keys.")
     stops = settings["stop-writes-on-bgsave-error"] == "yes" and settings["save"]
     if info["aof_last_write_status"] != "ok" or (stops and info["rdb_last_bgsave_status"] != "ok"):
-        reasons.append(
-            (
-                "MISCONF: the last write to disk failed",
-                "Free up disk space or repair the data directory, then run BGSAVE.",
-            )
-        )
+        reason = "MISCONF: the last write to disk failed"
+        yield build_finding(reason, "Free up disk space or repair the data directory, then run BGSAVE.")
     required = int(settings["min-replicas-to-write"])
     if (good := int(info.get("min_slaves_good_slaves", required))) < required:
-        reasons.append(
-            (f"NOREPLICAS: {good} of {required} replicas", "Start the replicas, or lower valkey_min_replicas_to_write.")
-        )
-    for reason, remedy in reasons:
-        yield Finding("writes_rejected", "critical", name, reason, "every primary accepts writes", remedy)
+        reason = f"NOREPLICAS: {good} of {required} replicas"
+        yield build_finding(reason, "Start the replicas, or lower valkey_min_replicas_to_write.")
 
 
 class _ObservedCluster:
@@ -151,9 +139,6 @@ class _ObservedCluster:
         self.node_of = {states[n.endpoint].id: n for n in self.declared if n.endpoint in states}
         self.states = {identity: states[node.endpoint] for identity, node in self.node_of.items()}
         self.names = map_display_names(declared, states)
-
-    def _get_display_name(self, node: str) -> str:
-        return self.names.get(node, node)
 
     @property
     def primaries(self) -> dict[str, NodeState]:
@@ -203,34 +188,28 @@ class _MembershipRules(_ObservedCluster):
         for node, state in self.states.items():
             if state.view.is_isolated and len(self.declared) > 1:
                 yield Finding(
-                    "node_not_joined", "critical", self._get_display_name(node), "the node has not joined the cluster",
+                    "node_not_joined", "critical", self.names[node], "the node has not joined the cluster",
                     "every declared node is a cluster member", RECONCILE_REMEDY,
                 )  # fmt: skip
         known = {node.id for state in self.states.values() for node in state.view.members}
         for node in sorted(known.difference(self.node_of)):
             if not self._is_declared_but_unreachable(node):
                 yield Finding(
-                    "node_undeclared", "warning", self._get_display_name(node), f"undeclared cluster member {node}",
+                    "node_undeclared", "warning", self.names[node], f"undeclared cluster member {node}",
                     "every cluster node is in the inventory", "Add the node to the inventory, or remove it by setting `state: absent`.",
                 )  # fmt: skip
 
     def _is_declared_but_unreachable(self, node: str) -> bool:
         """Return whether a member's address matches a declared but unreachable node."""
-        unreachable = set(self.errors)
-        for state in self.states.values():
-            known = state.view.nodes_by_id.get(node)
-            if known is not None and Endpoint(known.address, known.port) in unreachable:
-                return True
-        return False
+        entries = (state.view.nodes_by_id.get(node) for state in self.states.values())
+        return any(entry and Endpoint(entry.address, entry.port) in self.errors for entry in entries)
 
     def _check_topology_agreement(self) -> Iterator[Finding]:
         members = {node: state for node, state in self.states.items() if not state.view.is_isolated}
         signatures = Counter(state.view.topology_digest for state in members.values())
         if len(signatures) > 1:
             common = signatures.most_common(1)[0][0]
-            others = [
-                self._get_display_name(node) for node, state in members.items() if state.view.topology_digest != common
-            ]
+            others = [self.names[node] for node, state in members.items() if state.view.topology_digest != common]
             yield Finding(
                 "topology_disagreement",
                 "critical",
@@ -242,7 +221,7 @@ class _MembershipRules(_ObservedCluster):
         epochs = Counter(state.view.myself.epoch for state in self.primaries.values())
         duplicates = sorted(epoch for epoch, number in epochs.items() if number > 1)
         for epoch in duplicates:
-            sharing = [self._get_display_name(n) for n, s in self.primaries.items() if s.view.myself.epoch == epoch]
+            sharing = [self.names[n] for n, s in self.primaries.items() if s.view.myself.epoch == epoch]
             yield Finding(
                 "epoch_collision", "warning", ", ".join(sharing), f"configuration epoch {epoch}",
                 "each primary has a unique configuration epoch", "Run CLUSTER BUMPEPOCH on one of these primaries.",
@@ -262,7 +241,7 @@ class _MembershipRules(_ObservedCluster):
                 if rule == "node_suspected" and where in failed:
                     continue
                 yield Finding(
-                    rule, severity, self._get_display_name(where), f"reported down by {len(observers)} of {len(self.states)} nodes",
+                    rule, severity, self.names[where], f"reported down by {len(observers)} of {len(self.states)} nodes",
                     "no node is reported as down", "Start the instance, or check that the other hosts can reach its cluster bus port.",
                 )  # fmt: skip
 
@@ -270,7 +249,7 @@ class _MembershipRules(_ObservedCluster):
         for node, state in self.states.items():
             if state.original_sync_delay is not None:
                 yield Finding(
-                    "gossip_interval", "warning", self._get_display_name(node),
+                    "gossip_interval", "warning", self.names[node],
                     "a temporary ping interval left over from an interrupted cluster setup", "the default ping interval", RECONCILE_REMEDY,
                 )  # fmt: skip
 
@@ -280,7 +259,7 @@ class _MembershipRules(_ObservedCluster):
         for node, state in self.states.items():
             if state.databases < most:
                 yield Finding(
-                    "databases_differ", "warning", self._get_display_name(node),
+                    "databases_differ", "warning", self.names[node],
                     f"{DATABASES_SETTING} is {state.databases}, but {most} on other nodes",
                     "the same number of databases on all servers", f"Set {DATABASES_SETTING} in valkey_settings, then run site.yml.",
                 )  # fmt: skip
@@ -291,7 +270,7 @@ class _MembershipRules(_ObservedCluster):
             primary = self.states.get(state.view.myself.primary_id or "", state).server
             if state.server.version[:2] < primary.version[:2]:
                 yield Finding(
-                    "replica_older", "warning", self._get_display_name(node),
+                    "replica_older", "warning", self.names[node],
                     f"runs Valkey {state.server.version_text}, but its primary runs {primary.version_text}",
                     "no replica runs an older version than its primary",
                     "Complete the update with update.yml --tags valkey or upgrade_release.yml.",
@@ -343,7 +322,7 @@ class _ShardRules(_ObservedCluster):
             if marked:
                 kinds = sorted({mark.direction for mark in state.view.myself.marks})
                 yield Finding(
-                    "slots_open", "warning", self._get_display_name(node), f"{' and '.join(kinds)} {slot_ranges.format_ranges(marked)}",
+                    "slots_open", "warning", self.names[node], f"{' and '.join(kinds)} {slot_ranges.format_ranges(marked)}",
                     "no open slots", f"If no slot migration is in progress, {RECONCILE_REMEDY.lower()}",
                 )  # fmt: skip
 
@@ -355,7 +334,7 @@ class _ShardRules(_ObservedCluster):
                 yield Finding(
                     "replicas_missing",
                     "critical" if number == 0 else "warning",
-                    self._get_display_name(node),
+                    self.names[node],
                     format_count(number, "replica"),
                     f"at least {self.limits.replicas}",
                     f"Recover the missing nodes. If all nodes are running, {RECONCILE_REMEDY.lower()}",
@@ -368,13 +347,13 @@ class _ShardRules(_ObservedCluster):
             if not server.link_up:
                 what = "full sync in progress" if server.syncing else "replication link down"
                 yield Finding(
-                    "replica_link_down", "warning" if server.syncing else "critical", self._get_display_name(node), what,
+                    "replica_link_down", "warning" if server.syncing else "critical", self.names[node], what,
                     "every replication link is up", "Check the replica's log for network, authentication or certificate errors.",
                 )  # fmt: skip
                 continue
             if server.link_silence > self.limits.max_link_idle:
                 yield Finding(
-                    "replica_link_idle", "warning", self._get_display_name(node), f"{server.link_silence} s without data",
+                    "replica_link_idle", "warning", self.names[node], f"{server.link_silence} s without data",
                     f"at most {self.limits.max_link_idle} s", "Check the network between the replica and its primary.",
                 )  # fmt: skip
             yield from self._check_lag(node, 0 if primary is None else primary.server.offset - server.offset)
@@ -386,7 +365,7 @@ class _ShardRules(_ObservedCluster):
         yield Finding(
             "replica_lag",
             "critical" if critical else "warning",
-            self._get_display_name(node),
+            self.names[node],
             f"{lag} bytes behind its primary",
             f"at most {self.limits.lag_critical if critical else self.limits.lag_warning} bytes",
             "Check the replica's load and network. If a write burst caused the lag, wait for the replica to catch up.",
@@ -434,7 +413,7 @@ class _ShardRules(_ObservedCluster):
         """Report inconsistent libraries. If a function is missing on a primary, calls fail only for keys in that primary's slots."""
         libraries = {node: state.libraries for node, state in self.primaries.items()}
         for name in sorted({name for item in libraries.values() for name in item}):
-            missing_on = [self._get_display_name(node) for node, item in libraries.items() if name not in item]
+            missing_on = [self.names[node] for node, item in libraries.items() if name not in item]
             digests = {node: functions.hash_library(item[name]) for node, item in libraries.items() if name in item}
             if missing_on:
                 yield Finding(
@@ -443,7 +422,7 @@ class _ShardRules(_ObservedCluster):
                 )  # fmt: skip
             if len(set(digests.values())) > 1:
                 common = Counter(digests.values()).most_common(1)[0][0]
-                others = [self._get_display_name(node) for node, item in digests.items() if item != common]
+                others = [self.names[node] for node, item in digests.items() if item != common]
                 yield Finding(
                     "functions_differ", "warning", ", ".join(others), f"library {name} differs from the version on other primaries",
                     "all primaries have the same function libraries", LIBRARY_REMEDY,

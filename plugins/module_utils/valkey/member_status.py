@@ -12,7 +12,7 @@ from .cluster_state import query_reachable_states
 from .connection import ClientPool, Endpoint
 from .node_options import parse_endpoints
 from .sentinel import query_sentinel_group
-from .topology import ClusterNode, ClusterView, parse_cluster_nodes, parse_info
+from .topology import ClusterNode, ClusterView, parse_info
 
 
 def sort_members(view: ClusterView) -> list[ClusterNode]:
@@ -63,7 +63,7 @@ def inspect_cluster(params: Mapping[str, Any]) -> dict[str, Any]:
     seed = Endpoint(params["host"], params["port"])
     with ClientPool(connection.parse_connection_options(params)) as fleet:
         info = parse_info(fleet.get_client(seed).run_command("CLUSTER", "INFO"))
-        view = parse_cluster_nodes(fleet.get_client(seed).run_command("CLUSTER", "NODES"))
+        view = fleet.get_client(seed).query_cluster_view()
         where = {n.id: seed if n.is_myself else Endpoint(n.address, n.port) for n in view.members if n.has_address}
         states, errors = query_reachable_states(fleet, where.values())
     by_id = {state.id: state for state in states.values()}

@@ -5,27 +5,21 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
-from typing import Any
+from itertools import chain
 
 from ..host.polling import Deadline, poll, wait_until
 from . import gossip_settings, slot_ranges
-from .cluster_planner import ClusterPlan, NodeStates
+from .cluster_planner import ClusterPlan, NodeStates, map_node_endpoints
 from .connection import ClientPool, Endpoint, ReplyError, ValkeyError, raise_on_error
 from .convergence import POLL_SECONDS, ConvergenceProblem, ConvergenceWaiter, build_timeout_error
-from .topology import parse_info
+from .gossip_settings import DEFAULT_INTERVAL, NODE_TIMEOUT, PING_INTERVAL, SYNC_DELAY, GossipTimeouts
+from .topology import parse_info, parse_pairs
 
 # Maximum time that servers run with a shortened node timeout.
 SHORT_TIMEOUT_SECONDS = 2.0
 # A departing server keeps redirecting clients until it has been idle for IDLE_SECONDS, up to a maximum of MAX_REDIRECT_SECONDS.
 IDLE_SECONDS = 1.0
 MAX_REDIRECT_SECONDS = 10.0
-
-
-def run_commands_on_nodes(fleet: ClientPool, requests: Mapping[Endpoint, Sequence[Sequence[Any]]]) -> None:
-    """Run commands on multiple servers concurrently. Raises ValkeyError if any command fails."""
-    for replies in fleet.run_pipelines(requests).values():
-        for reply in replies:
-            raise_on_error(reply)
 
 
 class GossipTuner:
@@ -52,61 +46,25 @@ class GossipTuner:
         self.restore_settings(endpoints)
 
     def _apply_fast_settings(self, endpoints: Sequence[Endpoint]) -> None:
-        replies = self._fleet.run_pipelines(
-            {
-                e: [("CONFIG", "GET", gossip_settings.PING_INTERVAL), ("CONFIG", "GET", gossip_settings.SYNC_DELAY)]
-                for e in endpoints
-            }
-        )
         requests = {}
-        for endpoint, [interval, delay] in replies.items():
-            values = dict([raise_on_error(interval)[:2], raise_on_error(delay)[:2]] if raise_on_error(interval) else [])
-            seconds = int(values.get(gossip_settings.SYNC_DELAY, 0))
-            if (
-                values.get(gossip_settings.PING_INTERVAL) == str(gossip_settings.DEFAULT_INTERVAL)
-                and seconds <= gossip_settings.MAX_SYNC_DELAY
-            ):
-                ping_interval = gossip_settings.compute_ping_interval(
-                    len(endpoints), seconds, tls=self._fleet.options.tls
-                )
-                requests[endpoint] = [
-                    ("CONFIG", "SET", gossip_settings.PING_INTERVAL, ping_interval, gossip_settings.SYNC_DELAY, 0)
-                ]
-        run_commands_on_nodes(self._fleet, requests)
+        for endpoint, reply in self._fleet.broadcast(endpoints, "CONFIG", "GET", PING_INTERVAL, SYNC_DELAY).items():
+            values = parse_pairs(reply)
+            delay = int(values[SYNC_DELAY])
+            if values.get(PING_INTERVAL) == str(DEFAULT_INTERVAL) and delay <= gossip_settings.MAX_SYNC_DELAY:
+                interval = gossip_settings.compute_ping_interval(len(endpoints), delay, tls=self._fleet.options.tls)
+                requests[endpoint] = [("CONFIG", "SET", PING_INTERVAL, interval, SYNC_DELAY, 0)]
+        self._fleet.run_commands(requests)
 
     def restore_settings(self, endpoints: Iterable[Endpoint]) -> None:
         """Restore and verify the original settings on servers with accelerated gossip. Raises ValkeyError."""
-        replies = self._fleet.broadcast(endpoints, "CONFIG", "GET", gossip_settings.PING_INTERVAL)
-        delays = {endpoint: gossip_settings.decode_original_sync_delay(reply) for endpoint, reply in replies.items()}
-        accelerated = {endpoint: delay for endpoint, delay in delays.items() if delay is not None}
-        own = self._query_timeouts(accelerated)
-        run_commands_on_nodes(
-            self._fleet,
-            {
-                e: [
-                    (
-                        "CONFIG",
-                        "SET",
-                        gossip_settings.PING_INTERVAL,
-                        gossip_settings.DEFAULT_INTERVAL,
-                        gossip_settings.SYNC_DELAY,
-                        delay,
-                        gossip_settings.NODE_TIMEOUT,
-                        own[e].original_timeout,
-                    )
-                ]
-                for e, delay in accelerated.items()
-            },
-        )
-        for endpoint, reply in self._fleet.broadcast(
-            accelerated, "CONFIG", "GET", gossip_settings.PING_INTERVAL
-        ).items():
-            if gossip_settings.decode_original_sync_delay(reply) is not None:
-                raise ValkeyError(
-                    endpoint,
-                    f"{gossip_settings.PING_INTERVAL} was not reset",
-                    f"Set it to {gossip_settings.DEFAULT_INTERVAL} with CONFIG SET.",
-                )
+        requests = {}
+        for endpoint, (delay, timeouts) in self._query_accelerated_servers(endpoints).items():
+            originals = (PING_INTERVAL, DEFAULT_INTERVAL, SYNC_DELAY, delay, NODE_TIMEOUT, timeouts.original_timeout)
+            requests[endpoint] = [("CONFIG", "SET", *originals)]
+        self._fleet.run_commands(requests)
+        for endpoint in self._query_accelerated_servers(requests):
+            remedy = f"Set it to {DEFAULT_INTERVAL} with CONFIG SET."
+            raise ValkeyError(endpoint, f"{PING_INTERVAL} was not reset", remedy)
 
     def shorten_startup_delay(self, endpoints: Sequence[Endpoint]) -> None:
         """Shorten the delay before the primaries of a new cluster accept requests.
@@ -121,7 +79,7 @@ class GossipTuner:
         not_serving = [missing.endpoint for missing in self._convergence.find_clusterdown_nodes(endpoints)]
         shortened = {
             e: t
-            for e, t in self._query_timeouts(not_serving).items()
+            for e, (_delay, t) in self._query_accelerated_servers(not_serving).items()
             if t.short_timeout is not None and not t.is_timeout_shortened
         }
         if not shortened:
@@ -135,24 +93,17 @@ class GossipTuner:
         self._set_timeouts({e: (t.interval, t.original_timeout) for e, t in shortened.items()})
 
     def _set_timeouts(self, desired: Mapping[Endpoint, tuple[int, int | None]]) -> None:
-        run_commands_on_nodes(
-            self._fleet,
-            {
-                e: [("CONFIG", "SET", gossip_settings.PING_INTERVAL, i, gossip_settings.NODE_TIMEOUT, t)]
-                for e, (i, t) in desired.items()
-            },
-        )
+        requests = {e: [("CONFIG", "SET", PING_INTERVAL, i, NODE_TIMEOUT, t)] for e, (i, t) in desired.items()}
+        self._fleet.run_commands(requests)
 
-    def _query_timeouts(self, endpoints: Iterable[Endpoint]) -> dict[Endpoint, gossip_settings.GossipTimeouts]:
-        """Return the timeouts of the servers with accelerated gossip."""
-        commands = [("CONFIG", "GET", gossip_settings.PING_INTERVAL), ("CONFIG", "GET", gossip_settings.NODE_TIMEOUT)]
-        timeouts = {}
-        for endpoint, [interval, timeout] in self._fleet.run_pipelines(dict.fromkeys(endpoints, commands)).items():
-            if gossip_settings.decode_original_sync_delay(raise_on_error(interval)) is not None:
-                timeouts[endpoint] = gossip_settings.GossipTimeouts(
-                    int(raise_on_error(interval)[1]), int(raise_on_error(timeout)[1])
-                )
-        return timeouts
+    def _query_accelerated_servers(self, endpoints: Iterable[Endpoint]) -> dict[Endpoint, tuple[int, GossipTimeouts]]:
+        """Return the original sync delay and the timeouts of each server with accelerated gossip."""
+        accelerated = {}
+        for endpoint, reply in self._fleet.broadcast(endpoints, "CONFIG", "GET", PING_INTERVAL, NODE_TIMEOUT).items():
+            if (delay := gossip_settings.decode_original_sync_delay(reply)) is not None:
+                values = parse_pairs(reply)
+                accelerated[endpoint] = delay, GossipTimeouts(int(values[PING_INTERVAL]), int(values[NODE_TIMEOUT]))
+        return accelerated
 
 
 class MembershipManager:
@@ -168,7 +119,7 @@ class MembershipManager:
         remaining: the current and joining members. Blocks until they have converged.
         Raises ValkeyError and OperationError.
         """
-        endpoint_of = {state.id: endpoint for endpoint, state in states.items()}
+        endpoint_of = map_node_endpoints(states)
         if not plan.meet:
             self._assign_slots(plan, endpoint_of)
             self._attach_replicas(plan.replicate, endpoint_of)
@@ -188,16 +139,16 @@ class MembershipManager:
         """Assign a unique epoch to each new node, to avoid an epoch collision whenever two primaries meet."""
         highest = max(state.view.myself.epoch for state in states.values())
         fresh = [e for e in endpoints if states[e].view.is_isolated and states[e].view.myself.epoch == 0]
-        run_commands_on_nodes(
-            self._fleet, {e: [("CLUSTER", "SET-CONFIG-EPOCH", highest + n)] for n, e in enumerate(fresh, start=1)}
+        self._fleet.run_commands(
+            {e: [("CLUSTER", "SET-CONFIG-EPOCH", highest + n)] for n, e in enumerate(fresh, start=1)}
         )
 
     def _assign_slots(self, plan: ClusterPlan, endpoint_of: Mapping[str, Endpoint]) -> None:
         bounds: dict[Endpoint, list[int]] = {}
         for move in plan.assign:
             bounds.setdefault(endpoint_of[move.target], []).extend((move.first, move.last))
-        run_commands_on_nodes(
-            self._fleet, {endpoint: [("CLUSTER", "ADDSLOTSRANGE", *words)] for endpoint, words in bounds.items()}
+        self._fleet.run_commands(
+            {endpoint: [("CLUSTER", "ADDSLOTSRANGE", *words)] for endpoint, words in bounds.items()}
         )
 
     def _send_meet(self, states: NodeStates, joining: Sequence[str], remaining: Sequence[Endpoint]) -> None:
@@ -205,9 +156,7 @@ class MembershipManager:
         core = [endpoint for endpoint in remaining if states[endpoint].id not in joining]
         seed = core[0] if core else remaining[0]
         others = [e for e in remaining if states[e].id in joining and e != seed]
-        run_commands_on_nodes(
-            self._fleet, {seed: [("CLUSTER", "MEET", endpoint.address, endpoint.port) for endpoint in others]}
-        )
+        self._fleet.run_commands({seed: [("CLUSTER", "MEET", endpoint.address, endpoint.port) for endpoint in others]})
 
     def _attach_replicas(self, primary_by_replica: Mapping[str, str], endpoint_of: Mapping[str, Endpoint]) -> None:
         """Attach each replica as soon as it has discovered its primary."""
@@ -235,19 +184,17 @@ class MembershipManager:
         self._convergence.await_replication_links(
             [e for e, node in nodes.items() if node.marks and node.primary_id in marked]
         )
-        endpoint_of = {state.id: endpoint for endpoint, state in states.items()}
-        run_commands_on_nodes(
-            self._fleet,
-            {
-                endpoint_of[node]: [("CLUSTER", "SETSLOT", slot, "STABLE") for slot in slot_ranges.iter_slots(ranges)]
-                for node, ranges in marked.items()
-            },
-        )
+        endpoint_of = map_node_endpoints(states)
+        requests = {
+            endpoint_of[node]: [("CLUSTER", "SETSLOT", slot, "STABLE") for slot in slot_ranges.iter_slots(ranges)]
+            for node, ranges in marked.items()
+        }
+        self._fleet.run_commands(requests)
 
     def reset_replicas(self, states: NodeStates, replicas: Sequence[str]) -> None:
         """Reset replicas to empty, standalone primaries. They keep their node IDs and rejoin later. Raises ValkeyError."""
-        endpoint_of = {state.id: endpoint for endpoint, state in states.items()}
-        run_commands_on_nodes(self._fleet, {endpoint_of[node]: [("CLUSTER", "RESET", "SOFT")] for node in replicas})
+        endpoint_of = map_node_endpoints(states)
+        self._fleet.run_commands({endpoint_of[node]: [("CLUSTER", "RESET", "SOFT")] for node in replicas})
 
     def promote_replicas(
         self, states: NodeStates, promotions: Mapping[str, str], remaining: Sequence[Endpoint]
@@ -257,7 +204,7 @@ class MembershipManager:
         remaining: the servers that must converge after each promotion.
         Raises OperationError if a promotion times out, ValkeyError.
         """
-        endpoint_of = {state.id: endpoint for endpoint, state in states.items()}
+        endpoint_of = map_node_endpoints(states)
         for replica in promotions.values():
             endpoint = endpoint_of[replica]
             self._fleet.get_client(endpoint).run_command("CLUSTER", "FAILOVER")
@@ -273,12 +220,11 @@ class MembershipManager:
         remaining = [endpoint for endpoint, state in states.items() if state.id not in leaving]
         self._await_clients_redirected([endpoint for endpoint, state in states.items() if state.id in leaving])
         replies = self._fleet.run_pipelines({e: [("CLUSTER", "FORGET", node) for node in leaving] for e in remaining})
-        for results in replies.values():
-            for reply in results:
-                if not (isinstance(reply, ReplyError) and _is_unknown_node_error(reply)):
-                    raise_on_error(reply)
-        run_commands_on_nodes(
-            self._fleet, {e: [("CLUSTER", "RESET", "HARD")] for e, state in states.items() if state.id in leaving}
+        for reply in chain.from_iterable(replies.values()):
+            if isinstance(reply, ReplyError) and not _is_unknown_node_error(reply):
+                raise reply
+        self._fleet.run_commands(
+            {e: [("CLUSTER", "RESET", "HARD")] for e, state in states.items() if state.id in leaving}
         )
 
     def _await_clients_redirected(self, endpoints: Sequence[Endpoint]) -> None:

@@ -1,14 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The interface shared by the slot migration engines.
+"""The types shared by the slot migration engines.
 
+An engine runs moves in order, and stops after approximately `budget` seconds. When it returns, no slot is open: each is either fully
+migrated, with its owner updated on both source and target, or listed in `remaining`. It raises ValkeyError if a server fails.
 An engine can be interrupted at any point. `slot_repair` detects the slots left open and plans the moves that complete them.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
-from typing import Protocol
 
 from .connection import ClientPool, Endpoint
 from .slot_planner import SlotMove
@@ -22,7 +23,6 @@ class MigrationPrimary:
     has_slots: whether it owns slots and is therefore visible to clients. databases: the number of databases.
     """
 
-    id: str
     endpoint: Endpoint
     address: str
     port: int
@@ -31,57 +31,20 @@ class MigrationPrimary:
     databases: int = 1
 
 
-@dataclass(frozen=True)
-class MigrationLimits:
-    """Migration limits. None means unlimited.
+@dataclass
+class MigrationResult:
+    """The result of a migration. A move may be split between done and remaining.
 
-    batch_keys, batch_bytes: maximum size of one MIGRATE, with bytes measured by MEMORY USAGE. parallel: number of workers.
-    round_seconds: maximum duration of one MIGRATE pipeline. keys_per_second: combined rate of all workers.
-    max_p99: maximum 99th percentile probe latency in milliseconds.
-    migrate_timeout: MIGRATE idle timeout in milliseconds.
+    method: `keys`, `atomic`, both joined by `+`, or empty. bytes: the total MEMORY USAGE of the keys that were migrated key by key.
     """
 
-    batch_keys: int = 100
-    batch_bytes: int = 1024 * 1024
-    parallel: int = 4
-    round_seconds: float = 0.01
-    keys_per_second: int | None = None
-    max_p99: float | None = None
-    migrate_timeout: int = 60_000
-
-
-@dataclass(frozen=True)
-class MigrationProgress:
-    """Migration progress. bytes is the total MEMORY USAGE of the keys, or 0 if not measured. seconds is the elapsed time."""
-
-    slots_done: int
-    slots_total: int
-    keys: int
-    bytes: int
-    seconds: float
-
-    @property
-    def keys_per_second(self) -> float:
-        """The average migration rate."""
-        return self.keys / self.seconds if self.seconds > 0 else 0.0
-
-    @property
-    def seconds_left(self) -> float | None:
-        """The estimated time remaining, or None until the first slot has moved."""
-        if not self.slots_done:
-            return None
-        return self.seconds / self.slots_done * (self.slots_total - self.slots_done)
-
-
-@dataclass(frozen=True)
-class MigrationResult:
-    """The result of a migration. A move may be split between done and remaining. method is `keys` or `atomic`."""
-
-    done: tuple[SlotMove, ...]
-    remaining: tuple[SlotMove, ...]
-    progress: MigrationProgress
-    method: str
-    notes: tuple[str, ...] = ()
+    done: list[SlotMove] = field(default_factory=list)
+    remaining: list[SlotMove] = field(default_factory=list)
+    keys: int = 0
+    bytes: int = 0
+    seconds: float = 0.0
+    method: str = ""
+    notes: list[str] = field(default_factory=list)
 
 
 def can_run_concurrently(move: SlotMove, others: Iterable[SlotMove]) -> bool:
@@ -93,25 +56,16 @@ def can_run_concurrently(move: SlotMove, others: Iterable[SlotMove]) -> bool:
     return all(move.source != other.target and move.target != other.source for other in others)
 
 
-class MigrationEngine(Protocol):
-    """A slot migration engine.
-
-    When run returns, no slot is open: each is either fully migrated, with its owner updated on both source and target, or listed
-    in `remaining`. Raises ValkeyError if a server fails, which may leave slots open.
-    """
-
-    def run(self, moves: Sequence[SlotMove], budget: float | None = None) -> MigrationResult:
-        """Run the moves in order, stopping after approximately budget seconds unless budget is None."""
-
-
-@dataclass
+@dataclass(frozen=True)
 class MigrationContext:
-    """The dependencies of a migration engine.
+    """The dependencies and limits of a migration engine.
 
-    members: all primaries by ID, including those not involved. report: a periodic progress callback.
+    members: all primaries by ID, including those not involved. report: called with the slots done, all slots, and the keys done.
+    keys_per_second: combined rate of all workers. max_p99: maximum 99th percentile probe latency in milliseconds. None means unlimited.
     """
 
     fleet: ClientPool
     members: Mapping[str, MigrationPrimary]
-    limits: MigrationLimits = field(default_factory=MigrationLimits)
-    report: Callable[[MigrationProgress], None] = lambda _progress: None
+    report: Callable[[int, int, int], None]
+    keys_per_second: int | None
+    max_p99: float | None

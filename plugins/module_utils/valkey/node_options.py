@@ -40,7 +40,7 @@ def parse_declared_node(item: Mapping[str, Any]) -> DeclaredNode:
             f"{item['address']}:{item['port']}: {error}", "Specify slots in the format '0-99 1000'."
         ) from error
     return DeclaredNode(
-        endpoint=Endpoint(resolve_address(item["address"]), item["port"]),
+        endpoint=resolve_node_endpoint(item),
         host=item["host"] or item["address"],
         zone=item["zone"],
         weight=Fraction(str(item["weight"])),
@@ -58,6 +58,11 @@ def resolve_address(address: str) -> str:
         raise OperationError(
             f"{address}: name not found ({error})", "Specify an IP address or a resolvable host name."
         ) from error
+
+
+def resolve_node_endpoint(item: Mapping[str, Any]) -> Endpoint:
+    """Return the endpoint of an entry of the `nodes` option. Raises OperationError."""
+    return Endpoint(resolve_address(item["address"]), item["port"])
 
 
 def parse_endpoints(words: Iterable[str]) -> tuple[Endpoint, ...]:

@@ -11,6 +11,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
+from operator import attrgetter
 
 from ..errors import OperationError
 from ..formatting import format_count
@@ -50,13 +51,12 @@ class Placement:
     """The desired roles.
 
     primaries: IDs of the primaries. primary_by_replica: primary ID by replica ID. promotions: ID of the replica to promote, by the ID of
-    its current primary (the slots stay in the shard). drained: IDs of the primaries to drain.
+    its current primary (the slots stay in the shard).
     """
 
     primaries: tuple[str, ...]
     primary_by_replica: Mapping[str, str]
     promotions: Mapping[str, str]
-    drained: tuple[str, ...] = ()
 
 
 def count_tolerable_failures(primaries: int) -> int:
@@ -65,31 +65,30 @@ def count_tolerable_failures(primaries: int) -> int:
 
 
 def find_quorum_risk_domains(domains: Iterable[str], primaries: int) -> dict[str, int]:
-    """Return the primary count of each host or zone whose failure would leave no majority. places has one entry per primary."""
+    """Return the primary count of each host or zone whose failure would leave no majority. domains has one entry per primary."""
     counts = Counter(domain for domain in domains if domain)
     return {domain: number for domain, number in counts.items() if number > count_tolerable_failures(primaries)}
 
 
-def plan_placement(nodes: Sequence[Candidate], replica_count: int, primary_count: int | None = None) -> Placement:
+def plan_placement(nodes: Sequence[Candidate], replica_count: int) -> Placement:
     """Return roles for all nodes.
 
-    replica_count: minimum number of replicas per primary. primary_count: the number of primaries, by default the largest feasible number
+    replica_count: minimum number of replicas per primary. The number of primaries is the largest feasible one
     that tolerates the loss of any host (choose_primary_count).
     Raises OperationError if there are fewer than 3 primaries, or if replicas cannot be placed on different hosts from their primaries.
     """
     if replica_count < 0:
         raise OperationError(f"replicas is {replica_count}, but must not be negative", "Use 0 to run without replicas.")
-    number = primary_count if primary_count is not None else _choose_primary_count(nodes, replica_count)
+    number = _choose_primary_count(nodes, replica_count)
     _check_node_counts(nodes, replica_count, number)
-    primaries, promotions, drained = _select_primaries(nodes, replica_count, number)
+    primaries, promotions = _select_primaries(nodes, replica_count, number)
     replicas = [node for node in nodes if node not in primaries]
-    existing = {s.id: _find_current_primary(s, promotions) for s in replicas}
+    existing = {s.id: promotions.get(s.shard, s.shard) for s in replicas}
     primary_by_replica = _ReplicaMatcher(primaries, replicas, existing, replica_count).match_replicas()
     return Placement(
         primaries=tuple(node.id for node in primaries),
         primary_by_replica={node.id: primary_by_replica[node.id] for node in replicas},
         promotions=promotions,
-        drained=tuple(node.id for node in drained),
     )
 
 
@@ -97,11 +96,6 @@ def _choose_primary_count(nodes: Sequence[Candidate], replica_count: int) -> int
     """Return the safe number of primaries, or the declared number if it is higher and there are enough instances."""
     declared = min(sum(node.hint == PRIMARY for node in nodes), len(nodes) // (replica_count + 1))
     return max(choose_primary_count(Counter(node.host for node in nodes), replica_count), declared)
-
-
-def _find_current_primary(node: Candidate, promotions: Mapping[str, str]) -> str:
-    """Return the primary of a node's current shard after the planned promotions."""
-    return promotions.get(node.shard, node.shard)
 
 
 def _check_node_counts(nodes: Sequence[Candidate], replica_count: int, number: int) -> None:
@@ -124,14 +118,7 @@ def _check_node_counts(nodes: Sequence[Candidate], replica_count: int, number: i
             " declared as replicas",
             "Declare fewer nodes as replicas.",
         )
-    total_replicas = len(nodes) - number
-    if total_replicas < replica_count * number:
-        raise OperationError(
-            f"{number} primaries with {format_count(replica_count, 'replica')} each need {number * (replica_count + 1)} nodes, but only"
-            f" {len(nodes)} are declared",
-            "Add nodes or reduce the number of replicas.",
-        )
-    if total_replicas:
+    if total_replicas := len(nodes) - number:
         _check_host_capacity(nodes, replica_count, total_replicas)
 
 
@@ -159,11 +146,10 @@ def _compute_host_primary_limit(node_count: int, replica_count: int, total_repli
 
 def _select_primaries(
     nodes: Sequence[Candidate], replica_count: int, number: int
-) -> tuple[list[Candidate], dict[str, str], list[Candidate]]:
+) -> tuple[list[Candidate], dict[str, str]]:
     """Keep the existing primaries, drop or add some to reach the target count, then rebalance to protect the majority."""
     existing = [node for node in nodes if node.is_primary]
     keep = sorted(existing, key=lambda s: (s.hint == REPLICA, s.hint != PRIMARY, nodes.index(s)))[:number]
-    drained = [node for node in existing if node not in keep]
     primaries = [node for node in existing if node in keep]
     total_replicas = len(nodes) - number
     hosts = Counter(node.host for node in nodes)
@@ -174,9 +160,9 @@ def _select_primaries(
     needed = _find_essential_replicas(nodes, primaries, replica_count)
     while len(primaries) < number:
         primaries.append(_select_next_primary(nodes, primaries, number, limits, needed))
-    promotions = _plan_promotions(nodes, primaries, number, limits)
+    promotions = _plan_promotions(nodes, primaries, number)
     primary_ids = {promotions.get(node.id, node.id) for node in primaries}
-    return [node for node in nodes if node.id in primary_ids], promotions, drained
+    return [node for node in nodes if node.id in primary_ids], promotions
 
 
 def _find_essential_replicas(
@@ -218,9 +204,7 @@ def _select_next_primary(
     return min(free, key=rank_candidate)[1]
 
 
-def _plan_promotions(
-    nodes: Sequence[Candidate], primaries: Sequence[Candidate], number: int, limits: Mapping[str, int]
-) -> dict[str, str]:
+def _plan_promotions(nodes: Sequence[Candidate], primaries: Sequence[Candidate], number: int) -> dict[str, str]:
     """Select the replicas to promote: declared primaries first, then any needed to protect the majority."""
     members: dict[str, list[Candidate]] = {}
     for node in nodes:
@@ -231,17 +215,9 @@ def _plan_promotions(
         wanted = [node for node in members.get(primary.id, []) if node.hint == PRIMARY]
         if wanted and primary.hint != PRIMARY:
             current[primary.id] = wanted[0]
-    for get_domain in (_get_host, _get_zone):
+    for get_domain in (attrgetter("host"), attrgetter("zone")):
         _balance_failure_domains(current, members, number, get_domain)
     return {old: node.id for old, node in current.items() if node.id != old}
-
-
-def _get_host(node: Candidate) -> str:
-    return node.host
-
-
-def _get_zone(node: Candidate) -> str:
-    return node.zone
 
 
 def _balance_failure_domains(

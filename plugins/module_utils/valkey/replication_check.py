@@ -13,7 +13,7 @@ from .cluster_state import query_reachable_states
 from .connection import ClientPool, ConnectionOptions, Endpoint
 from .node_options import NODE_OPTIONS, parse_declared_node, parse_endpoints
 from .sentinel import probe_load_balancers, query_sentinel_group
-from .topology import parse_info
+from .topology import parse_info, parse_pairs
 
 ARGUMENTS: dict[str, Any] = {
     "nodes": {"type": "list", "elements": "dict", "required": True, "options": NODE_OPTIONS},
@@ -60,13 +60,9 @@ def check_replication_health(
             for endpoint, libraries in functions.read_libraries(fleet, serving).items():
                 states[endpoint] = replace(states[endpoint], libraries=libraries)
             findings = health_rules.check_cluster(declared, states, errors, limits)
-        infos, settings = (
-            fleet.broadcast(serving, "INFO"),
-            fleet.broadcast(serving, "CONFIG", "GET", *health_rules.WRITE_SETTINGS),
-        )
+        infos = fleet.broadcast(serving, "INFO")
+        settings = fleet.broadcast(serving, "CONFIG", "GET", *health_rules.WRITE_SETTINGS)
     for node in (node for node in declared if node.endpoint in serving):
-        words = settings[node.endpoint]
-        findings += health_rules.check_primary_writable(
-            node.name, parse_info(infos[node.endpoint]), dict(zip(words[::2], words[1::2], strict=True))
-        )
+        info, values = parse_info(infos[node.endpoint]), parse_pairs(settings[node.endpoint])
+        findings += health_rules.check_primary_writable(node.name, info, values)
     return sort_by_severity(findings)

@@ -11,7 +11,7 @@ from typing import TypeVar
 
 from .connection import Client, ClientPool, ConnectionOptions, Endpoint, UnreachableError, ValkeyError
 from .replication import SentinelGroup, SentinelState
-from .topology import ServerInfo, parse_info, parse_server_info
+from .topology import ServerInfo, parse_info, parse_pairs, parse_server_info
 
 Reply = TypeVar("Reply")
 # A load balancer stalls new connections while no primary is available.
@@ -83,7 +83,7 @@ def _query_server(client: Client) -> ServerInfo:
 
 def _query_sentinel(client: Client) -> SentinelState:
     def query_sentinel_list(*words: str) -> list[dict[str, str]]:
-        return [dict(zip(one[::2], one[1::2], strict=True)) for one in client.run_command("SENTINEL", *words)]
+        return [parse_pairs(one) for one in client.run_command("SENTINEL", *words)]
 
     if len(monitored := query_sentinel_list("MASTERS")) != 1:
         raise ValkeyError(client.endpoint, f"expected one monitored primary, found {len(monitored)}")

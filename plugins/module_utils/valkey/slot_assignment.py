@@ -13,6 +13,7 @@ from .cluster_planner import ClusterPlan, NodeStates
 from .connection import Endpoint
 from .slot_planner import SlotDistribution
 from .slot_ranges import Ranges
+from .topology import DisplayNames
 
 
 @dataclass(frozen=True)
@@ -39,12 +40,8 @@ class AssignmentPlanner:
         self.request = request
         self.states = states
         self.by_id = {state.id: state for state in states.values()}
-        self.names = {
-            node.id: names.get(node.endpoint, node.endpoint)
-            for state in states.values()
-            for node in state.view.members
-            if node.has_address
-        }
+        members = [node for state in states.values() for node in state.view.members if node.has_address]
+        self.names = DisplayNames({node.id: names.get(node.endpoint, node.endpoint) for node in members})
 
     def plan(self) -> ClusterPlan:
         """Return the plan. Raises OperationError if the request cannot be satisfied."""
@@ -52,11 +49,7 @@ class AssignmentPlanner:
         owned = cluster_planner.collect_owned_slots(self.states.values())
         repair = cluster_planner.plan_slot_repair(self.by_id, owned, self.names)
         if not repair.is_empty:
-            return ClusterPlan(
-                stabilize=repair.stabilize,
-                repair=cluster_planner.merge_adjacent_moves(repair.moves),
-                assign=repair.assign,
-            )
+            return repair
         balanced = bool(self.request.layout or self.request.weights)
         slot_plan = (slot_planner.plan_rebalance if balanced else slot_planner.plan_required_moves)(owned, desired)
         return ClusterPlan(assign=slot_plan.assignments, move=slot_plan.moves)
@@ -75,7 +68,7 @@ class AssignmentPlanner:
         for node in drained:
             if node in pins:
                 raise OperationError(
-                    f"Cannot drain {self._get_display_name(node)}: slots {slot_ranges.format_ranges(pins[node])} are pinned to it",
+                    f"Cannot drain {self.names[node]}: slots {slot_ranges.format_ranges(pins[node])} are pinned to it",
                     "Unpin the slots, or remove the node from the drain list.",
                 )
         if not self.request.layout:
@@ -85,9 +78,7 @@ class AssignmentPlanner:
 
     def _list_primaries(self) -> list[str]:
         primaries = [node for node, state in self.by_id.items() if state.view.myself.is_primary]
-        return sorted(
-            primaries, key=lambda node: (not self._get_slots(node), self._get_slots(node), self._get_display_name(node))
-        )
+        return sorted(primaries, key=lambda node: (not self._get_slots(node), self._get_slots(node), self.names[node]))
 
     def _get_slots(self, node: str) -> Ranges:
         return self.by_id[node].view.myself.slots
@@ -103,7 +94,7 @@ class AssignmentPlanner:
             if duplicates:
                 raise OperationError(
                     f"Slots {slot_ranges.format_slots(duplicates)} are assigned to both"
-                    f" {self._get_display_name(owner_by_slot[duplicates[0]])} and {self._get_display_name(node)}",
+                    f" {self.names[owner_by_slot[duplicates[0]]]} and {self.names[node]}",
                     "Assign each slot to only one node.",
                 )
         slots: dict[str, list[int]] = {}
@@ -125,19 +116,16 @@ class AssignmentPlanner:
         for endpoint, state in self.states.items():
             if name in (state.id, str(endpoint), state.view.myself.endpoint, self.names.get(state.id)):
                 return state.id
-        known = ", ".join(self._get_display_name(node) for node in self._list_primaries())
+        known = ", ".join(self.names[node] for node in self._list_primaries())
         raise OperationError(f"{name} is not a member of the cluster", f"Choose from {known}, or specify a node ID.")
 
     def _find_primary_id(self, name: str) -> str:
         """Resolve a primary's name to its node ID."""
         node = self.by_id[self._find_member_id(name)].view.myself
         if node.is_replica:
-            primary = self._get_display_name(node.primary_id or "")
+            primary = self.names[node.primary_id or ""]
             raise OperationError(
                 f"{name} is a replica of {primary} and cannot own slots",
                 f"Specify {primary} instead, or promote {name} with valkey_failover first.",
             )
         return node.id
-
-    def _get_display_name(self, node: str) -> str:
-        return self.names.get(node, node)

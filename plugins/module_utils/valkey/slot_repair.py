@@ -15,7 +15,7 @@ from ..formatting import format_count
 from . import slot_ranges
 from .slot_planner import SlotMove
 from .slot_ranges import Ranges
-from .topology import IMPORTING, ClusterNode
+from .topology import IMPORTING, ClusterNode, DisplayNames
 
 
 @dataclass(frozen=True)
@@ -63,7 +63,7 @@ class RepairPlanner:
     ) -> None:
         self._members = members
         self._owner_of = owner_of
-        self._names = names
+        self._names = DisplayNames(names)
         self._stabilize: dict[str, set[int]] = {}
         self._moves: list[SlotMove] = []
         self._assign: dict[str, set[int]] = {}
@@ -116,7 +116,7 @@ class RepairPlanner:
         with_keys = [node for node in targets if self._members[node].slot_key_counts.get(slot)]
         if len(with_keys) > 1:
             raise OperationError(
-                f"Slot {slot}, owned by {self._get_display_name(self._owner_of[slot])},"
+                f"Slot {slot}, owned by {self._names[self._owner_of[slot]]},"
                 f" is being imported by {self._describe_key_holders(slot, with_keys)}",
                 "Consolidate the keys on one server by migrating them from each of the others in turn. See docs/resharding.md.",
             )
@@ -149,9 +149,5 @@ class RepairPlanner:
 
     def _describe_key_holders(self, slot: int, nodes: Iterable[str]) -> str:
         return " and ".join(
-            f"{self._get_display_name(node)} ({format_count(self._members[node].slot_key_counts[slot], 'key')})"
-            for node in nodes
+            f"{self._names[node]} ({format_count(self._members[node].slot_key_counts[slot], 'key')})" for node in nodes
         )
-
-    def _get_display_name(self, node: str) -> str:
-        return self._names.get(node, node)

@@ -8,10 +8,10 @@ Supports CLUSTER NODES, CLUSTER INFO and INFO in Valkey 8.0 to 9.1
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property, lru_cache
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from ..errors import OperationError
 from . import slot_ranges
@@ -112,6 +112,13 @@ class Endpoint(NamedTuple):
 def format_endpoint(address: str, port: int) -> str:
     """Return address:port, with brackets around an IPv6 address."""
     return f"[{address}]:{port}" if ":" in address else f"{address}:{port}"
+
+
+class DisplayNames(dict[str, str]):
+    """Display names by node ID. A node without a name is shown by its ID."""
+
+    def __missing__(self, node: str) -> str:
+        return node
 
 
 @dataclass(frozen=True)
@@ -276,6 +283,11 @@ def parse_info(text: str) -> dict[str, str]:
     return dict(line.split(":", 1) for line in lines if ":" in line and not line.startswith("#"))
 
 
+def parse_pairs(reply: Sequence[Any] | Mapping[str, Any]) -> dict[str, Any]:
+    """Convert a map or a flat list of names and values, such as a CONFIG GET reply, to a dict."""
+    return dict(reply if isinstance(reply, Mapping) else zip(reply[::2], reply[1::2], strict=True))
+
+
 @dataclass(frozen=True)
 class ServerInfo:
     """The state of a server, as reported by INFO.
@@ -360,6 +372,11 @@ def parse_keyspace(info: Mapping[str, str]) -> dict[int, KeyspaceStats]:
             fields = dict(item.split("=", 1) for item in value.split(","))
             keyspace[int(name[2:])] = KeyspaceStats(int(fields["keys"]), int(fields["expires"]))
     return keyspace
+
+
+def can_evict_keys(policy: str, *, volatile: bool) -> bool:
+    """Return whether a maxmemory-policy frees memory. volatile: whether evicting only the keys with a TTL is enough."""
+    return policy.startswith(("allkeys", "volatile") if volatile else "allkeys")
 
 
 def _estimate_key_memory(info: Mapping[str, str]) -> int:

@@ -26,7 +26,7 @@ def test_all_databases_are_counted(held: dict[int, dict[int, int]], slots: set[i
     assert selected == 0
     found = databases.parse_key_counts(slots, held, replies)
     assert found == {slot: {n: keys[slot] for n, keys in held.items() if slot in keys} for slot in slots}
-    assert {s: databases.sum_key_counts(numbers) for s, numbers in found.items()} == {
+    assert {s: sum(numbers.values()) for s, numbers in found.items()} == {
         slot: sum(keys.get(slot, 0) for keys in held.values()) for slot in slots
     }
 

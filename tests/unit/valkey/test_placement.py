@@ -172,8 +172,9 @@ def test_remaining_hosts_have_a_safe_number_of_primaries() -> None:
 def test_more_replicas_drain_a_primary() -> None:
     seats = apply_placement(grid(6, 1), placement.plan_placement(grid(6, 1), 0))
     placed = placement.plan_placement(seats, 1)
-    assert len(placed.drained) == 3
-    assert set(placed.drained) == set(placed.primary_by_replica)
+    drained = {node.id for node in seats if node.is_primary} - set(placed.primaries)
+    assert len(drained) == 3
+    assert drained == set(placed.primary_by_replica)
 
 
 @pytest.mark.untraced
@@ -195,11 +196,6 @@ def test_the_cost_of_a_placement_grows_no_faster_than_the_square_of_nodes() -> N
 def test_impossible_placement_is_rejected(seats: list[Candidate], replicas: int, message: str) -> None:
     with pytest.raises(OperationError, match=message):
         placement.plan_placement(seats, replicas)
-
-
-def test_too_few_nodes_for_the_requested_primaries_are_rejected() -> None:
-    with pytest.raises(OperationError, match="4 primaries with 1 replica each need 8 nodes"):
-        placement.plan_placement(grid(3, 2), 1, 4)
 
 
 def test_tolerable_failures_are_counted() -> None:

@@ -16,9 +16,6 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.reshar
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.resharding.key_migration import (
     group_slots_by_key_count,
 )
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.resharding.memory_check import (
-    MoveWithKeyCount,
-)
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.slot_assignment import (
     AssignmentPlanner,
     AssignmentRequest,
@@ -179,14 +176,12 @@ def servers(free: int) -> dict[str, ServerInfo]:
 def test_required_memory_is_estimated_from_average_key_size() -> None:
     to_b, to_c = SlotMove(0, 99, "a", "b"), SlotMove(100, 199, "a", "c")
     assert memory_check.select_maxmemory_moves([to_b, to_c, SlotMove(1, 1, "", "b")], servers(0)) == [to_b]
-    memory_check.check_target_memory([MoveWithKeyCount(to_b, 500)], servers(50 * MEGABYTE), {})
+    memory_check.check_target_memory([(to_b, 500)], servers(50 * MEGABYTE), {})
     with pytest.raises(
         OperationError, match=r"node2 would receive about 50.0 MiB but has only 49.0 MiB free \(maxmemory 100.0 MiB\)"
     ):
-        memory_check.check_target_memory(
-            [MoveWithKeyCount(to_b, 250), MoveWithKeyCount(to_b, 250)], servers(49 * MEGABYTE), {"b": "node2"}
-        )
-    memory_check.check_target_memory([MoveWithKeyCount(to_b, 0)], servers(0), {})
+        memory_check.check_target_memory([(to_b, 250), (to_b, 250)], servers(49 * MEGABYTE), {"b": "node2"})
+    memory_check.check_target_memory([(to_b, 0)], servers(0), {})
 
 
 def test_no_server_is_source_and_target_at_once() -> None:

@@ -14,7 +14,7 @@ from typing import Any
 from ...errors import OperationError
 from ...host.polling import sleep
 from ...valkey.connection import Client, ClientPool, Endpoint, ValkeyError, raise_on_error
-from ...valkey.key_reader import Fingerprint, read_key_digests, run_raw_pipeline
+from ...valkey.key_reader import Fingerprint, read_key_digests
 from ...valkey.topology import ClusterView
 from . import restore_planning
 from .restore_planning import ShardProgress
@@ -72,8 +72,8 @@ class ShardKeyCopier:
         left = list(keys)
         for attempt in range(RETRIES):
             groups = restore_planning.group_keys_by_node(left, self._view.slot_owners)
-            replies = run_raw_pipeline(
-                self._source, [self._build_migrate_command(node, group, database) for node, group in groups.items()]
+            replies = self._source.run_raw_pipeline(
+                [self._build_migrate_command(node, group, database) for node, group in groups.items()]
             )
             failed = {node: reply for node, reply in zip(groups, replies, strict=True) if isinstance(reply, Exception)}
             if not failed:
@@ -95,8 +95,8 @@ class ShardKeyCopier:
 
     def _restore_functions(self) -> None:
         """Restore the backup's function libraries on every primary."""
-        [payload] = run_raw_pipeline(self._source, [("FUNCTION", "DUMP")])
-        [libraries] = run_raw_pipeline(self._source, [("FUNCTION", "LIST")])
+        [payload] = self._source.run_raw_pipeline([("FUNCTION", "DUMP")])
+        [libraries] = self._source.run_raw_pipeline([("FUNCTION", "LIST")])
         if isinstance(payload, Exception) or not libraries:
             return
         for node in self._view.primaries:
@@ -114,7 +114,7 @@ class ShardKeyCopier:
             cursor: Any = b"0"
             while True:
                 if number:
-                    keys = sorted({key for key in run_raw_pipeline(self._source, [("RANDOMKEY",)] * number) if key})
+                    keys = sorted({key for key in self._source.run_raw_pipeline([("RANDOMKEY",)] * number) if key})
                     cursor = b"0"
                 else:
                     cursor, keys = _run_raw_command(self._source, "SCAN", cursor, "COUNT", SCAN_KEYS)
@@ -141,7 +141,7 @@ class ShardKeyCopier:
 
 
 def _run_raw_command(client: Client, *command: Any) -> Any:
-    return raise_on_error(run_raw_pipeline(client, [command])[0])
+    return raise_on_error(client.run_raw_pipeline([command])[0])
 
 
 def _is_same_value(one: Fingerprint | None, other: Fingerprint | None) -> bool:

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from ...errors import OperationError
-from ..topology import DATABASES_SETTING, FULL_MEMORY_RATIO, parse_keyspace
+from ..topology import DATABASES_SETTING, FULL_MEMORY_RATIO, can_evict_keys, parse_keyspace
 from .config import (
     MODE_CHANGE_REMEDY,
     allocate_maxmemory,
@@ -43,15 +43,8 @@ PROGRAM = "program"
 
 # Step types, in order: create a data directory, write a file, reload the ACL, record the ACL, record removed settings,
 # apply settings, record loaded files.
-DIRECTORY, WRITE, LOAD_ACL, RECORD_ACL, RECORD_REMOVED, SET, RECORD_LOADED = (
-    "directory",
-    "write",
-    "load_acl",
-    "know_acl",
-    "left",
-    "set",
-    "loaded",
-)
+DIRECTORY, WRITE, LOAD_ACL, RECORD_ACL = "directory", "write", "load_acl", "record_acl"
+RECORD_REMOVED, SET, RECORD_LOADED = "record_removed", "set", "record_loaded"
 
 
 @dataclass(frozen=True)
@@ -250,7 +243,7 @@ def _reject_exceeded_limits(port: int, changes: Mapping[str, str], server: Runni
     # INFO does not report the memory used by keys without a TTL.
     all_expire = all(space.keys == space.expiring for space in parse_keyspace(server.info).values())
     evicted, evicts = (
-        settings.get("maxmemory-policy", "").startswith(("allkeys", "volatile") if all_expire else "allkeys")
+        can_evict_keys(settings.get("maxmemory-policy", ""), volatile=all_expire)
         for settings in (server.live, {**server.live, **changes})
     )
     lowered = not 0 < old <= new

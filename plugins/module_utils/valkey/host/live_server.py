@@ -7,12 +7,12 @@ import hashlib
 import json
 import os
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from ...errors import OperationError
 from ...host.files.content import read_text, replace_file
-from ..topology import parse_keyspace
+from ..topology import parse_pairs
 from .config import parse_acl_rules, parse_immutable_error, parse_version
 from .socket_client import SocketClient
 
@@ -44,14 +44,6 @@ def read_config_record(path: str, run_id: str) -> LoadedConfigRecord:
     except FileNotFoundError:
         return LoadedConfigRecord(run_id)
     return state if state.run_id == run_id else LoadedConfigRecord(run_id)
-
-
-def write_config_record(path: str, state: LoadedConfigRecord) -> None:
-    """Save the state atomically."""
-    text = json.dumps(vars(state), sort_keys=True)
-    if read_text(path) != text:
-        os.makedirs(os.path.dirname(path), mode=0o700, exist_ok=True)
-        replace_file(path, text, mode=0o600)
 
 
 def hash_content(text: str | bytes) -> str:
@@ -94,17 +86,13 @@ class LiveServer:
         self._started = read_process_start_time(pid)
         self.outdated = is_executable_replaced(pid)
 
-    def query_settings(self, names: dict[str, str]) -> dict[str, str]:
+    def query_settings(self, names: Iterable[str]) -> dict[str, str]:
         """Return all settings, including any hidden ones listed in names, which must be queried explicitly."""
-        live = self._client.query_as_dict("CONFIG", "GET", "*")
+        live = parse_pairs(self._client.run_command("CONFIG", "GET", "*"))
         for name in names:
             if name not in live:
-                live.update(self._client.query_as_dict("CONFIG", "GET", name))
+                live.update(parse_pairs(self._client.run_command("CONFIG", "GET", name)))
         return live
-
-    def list_used_databases(self) -> tuple[int, ...]:
-        """Return the non-empty databases."""
-        return tuple(sorted(parse_keyspace(self.info)))
 
     def has_loaded_file(self, path: str, content: str | bytes) -> bool:
         """Return whether the process has loaded a file with this content.
@@ -154,7 +142,7 @@ class LiveServer:
         for name in known.keys() - requested.keys() - {"default"}:
             self._client.run_command("ACL", "DELUSER", name)
 
-    def apply_settings(self, settings: dict[str, str]) -> list[str]:
+    def apply_settings(self, settings: Mapping[str, str]) -> list[str]:
         """Apply settings atomically, and return the names of those that require a restart. Raises OperationError."""
         immutable: list[str] = []
         while wanted := {name: value for name, value in settings.items() if name not in immutable}:
@@ -171,8 +159,11 @@ class LiveServer:
         return immutable
 
     def save_config_record(self) -> None:
-        """Save the recorded state."""
-        write_config_record(self._state_path, self.recorded)
+        """Save the recorded state atomically."""
+        text = json.dumps(vars(self.recorded), sort_keys=True)
+        if read_text(self._state_path) != text:
+            os.makedirs(os.path.dirname(self._state_path), mode=0o700, exist_ok=True)
+            replace_file(self._state_path, text, mode=0o600)
 
     def close(self) -> None:
         """Close the connection."""

@@ -102,7 +102,7 @@ def find_failover_blocker(view: ClusterView, locations: InstanceLocations) -> st
 
 
 def _build_role_candidates(view: ClusterView, locations: InstanceLocations) -> list[Candidate]:
-    """Return the seats in inventory order, so that all hosts and modules compute the same placement."""
+    """Return the candidates in inventory order, so that all hosts and modules compute the same placement."""
     node_at = {(node.address, node.bus_port): node for node in view.members}
     candidates = []
     for where, place in locations.items():

@@ -14,6 +14,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from ...errors import OperationError
+from ..topology import parse_info
 
 
 class SocketClient:
@@ -60,15 +61,9 @@ class SocketClient:
         self._socket.sendall(b"*%d\r\n%s" % (len(frames), b"".join(frames)))
         return self._read_reply()
 
-    def query_as_dict(self, *words: str) -> dict[str, str]:
-        """Send one command and return its flat list of names and values as a dict."""
-        reply = self.run_command(*words)
-        return dict(zip(reply[::2], reply[1::2], strict=True))
-
     def query_info(self, section: str) -> dict[str, str]:
         """Return one section of INFO."""
-        lines = self.run_command("INFO", section).splitlines()
-        return dict(line.split(":", 1) for line in lines if ":" in line)
+        return parse_info(self.run_command("INFO", section))
 
     def _read_reply(self) -> Any:
         line = self._stream.readline()

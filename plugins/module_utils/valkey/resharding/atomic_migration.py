@@ -7,9 +7,8 @@ are never left open. https://valkey.io/commands/cluster-migrateslots/
 
 from __future__ import annotations
 
-import math
 from collections import deque
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from itertools import accumulate
 from typing import Any
@@ -26,8 +25,9 @@ from ..connection import (
     ValkeyError,
     raise_on_error,
 )
-from ..migration import MigrationContext, MigrationProgress, MigrationResult, can_run_concurrently
+from ..migration import MigrationContext, MigrationResult, can_run_concurrently
 from ..slot_planner import SlotMove
+from ..topology import parse_pairs
 
 FIRST_VERSION = (9, 0)
 # Maximum slots and approximate maximum keys per job. Jobs only start and advance on the 100 ms cron tick, so fewer jobs are faster.
@@ -40,6 +40,7 @@ RETRY_SPLIT_FACTOR = 4
 JOBS_PER_SOURCE = 2
 # Polling interval in seconds. Each poll costs CPU time on the servers.
 POLL_SECONDS = 0.02
+LIST_JOBS = ("CLUSTER", "GETSLOTMIGRATIONS")
 FINAL_STATES = frozenset({"success", "failed", "cancelled", "canceled"})
 
 
@@ -60,13 +61,10 @@ class MigrationJob:
 
 def parse_jobs(reply: Sequence[Any]) -> list[MigrationJob]:
     """Parse a CLUSTER GETSLOTMIGRATIONS reply, whose entries are flat name/value lists."""
-    jobs = []
-    for item in reply:
-        words = item if isinstance(item, Mapping) else dict(zip(item[::2], item[1::2], strict=True))
-        jobs.append(
-            MigrationJob(words["name"], words["operation"].lower(), words["state"].lower(), words.get("message", ""))
-        )
-    return jobs
+    return [
+        MigrationJob(job["name"], job["operation"].lower(), job["state"].lower(), job.get("message", ""))
+        for job in map(parse_pairs, reply)
+    ]
 
 
 def await_migration_jobs(fleet: ClientPool, endpoints: Iterable[Endpoint], seconds: float) -> None:
@@ -74,7 +72,7 @@ def await_migration_jobs(fleet: ClientPool, endpoints: Iterable[Endpoint], secon
     deadline = Deadline(seconds)
     waiting = list(endpoints)
     while waiting:
-        replies = fleet.broadcast(waiting, "CLUSTER", "GETSLOTMIGRATIONS")
+        replies = fleet.broadcast(waiting, *LIST_JOBS)
         running = {endpoint: job for endpoint, reply in replies.items() for job in parse_jobs(reply) if job.is_running}
         if not running:
             return
@@ -82,7 +80,7 @@ def await_migration_jobs(fleet: ClientPool, endpoints: Iterable[Endpoint], secon
         if not deadline.wait_to_retry(POLL_SECONDS):
             job = running[waiting[0]]
             problem = f"a slot migration is still in state {job.state} after {seconds:.0f} s: {job.message}"
-            raise ReplyError(waiting[0], ("CLUSTER", "GETSLOTMIGRATIONS"), problem)
+            raise ReplyError(waiting[0], LIST_JOBS, problem)
 
 
 @dataclass(frozen=True)
@@ -162,11 +160,7 @@ class _SourceServer:
         self._seen = {job.name for job in self._list_export_jobs()}
 
     def _list_export_jobs(self) -> list[MigrationJob]:
-        return [
-            job
-            for job in parse_jobs(self._client.run_command("CLUSTER", "GETSLOTMIGRATIONS"))
-            if job.operation == "export"
-        ]
+        return [job for job in parse_jobs(self._client.run_command(*LIST_JOBS)) if job.operation == "export"]
 
     def submit_next_batch(self) -> None:
         """Submit the next batch, or as much of it as fits in one job. The server processes jobs sequentially."""
@@ -182,11 +176,8 @@ class _SourceServer:
         self._client.run_command(*batch.migrate_command)
         fresh = [job.name for job in self._list_export_jobs() if job.name not in self._seen]
         if not fresh:
-            raise ReplyError(
-                self._client.endpoint,
-                batch.migrate_command,
-                "the server accepted the command but does not list the migration job",
-            )
+            problem = "the server accepted the command but does not list the migration job"
+            raise ReplyError(self.endpoint, batch.migrate_command, problem)
         self._seen.update(fresh)
         self.submitted[fresh[0]] = (batch, sum(keys[:number]))
 
@@ -195,31 +186,27 @@ class _SourceServer:
         jobs = {job.name: job for job in self._list_export_jobs()}
         gone = [str(batch) for name, (batch, _keys) in self.submitted.items() if name not in jobs]
         if gone:
-            raise ReplyError(
-                self._client.endpoint,
-                ("CLUSTER", "GETSLOTMIGRATIONS"),
-                f"the job for slots {gone[0]} is no longer listed",
-            )
+            raise ReplyError(self.endpoint, LIST_JOBS, f"the job for slots {gone[0]} is no longer listed")
         over = [job for name, job in jobs.items() if name in self.submitted and not job.is_running]
         return [(*self.submitted.pop(job.name), job) for job in over]
 
 
 class AtomicMigrationEngine:
-    """The atomic implementation of MigrationEngine. failed_moves lists the moves that failed repeatedly."""
+    """Atomic migration. failed_moves lists the moves that failed repeatedly, which the result omits."""
 
     def __init__(self, context: MigrationContext) -> None:
         self._context = context
         self.failed_moves: list[SlotMove] = []
-        self._notes: list[str] = []
+        self._result = MigrationResult()
 
-    def run(self, moves: Sequence[SlotMove], budget: float | None = None) -> MigrationResult:
-        """Run the moves as described in MigrationEngine, starting at least one job.
+    def run(self, moves: Sequence[SlotMove], budget: float) -> MigrationResult:
+        """Run the moves, starting at least one job regardless of the budget.
 
         If a server fails, the other jobs are canceled so that no migration outlives the failed run.
         """
         sources = self._queue_batches(moves)
         try:
-            return self._run_jobs(moves, sources, budget)
+            return self._run_jobs(sources, sum(move.count for move in moves), Deadline(budget))
         except ValkeyError:
             for source in sources:
                 self._cancel_jobs(source)
@@ -236,13 +223,8 @@ class AtomicMigrationEngine:
             # An unreachable source has nothing to cancel, and the caller reports the original error.
             return
 
-    def _run_jobs(
-        self, moves: Sequence[SlotMove], sources: Sequence[_SourceServer], budget: float | None
-    ) -> MigrationResult:
-        deadline = Deadline(math.inf if budget is None else budget)
-        total, keys = sum(move.count for move in moves), 0
-        done: list[SlotMove] = []
-        progress = MigrationProgress(0, total, 0, 0, 0.0)
+    def _run_jobs(self, sources: Sequence[_SourceServer], total: int, deadline: Deadline) -> MigrationResult:
+        result = self._result
         has_started = False
         while True:
             is_over_budget = has_started and deadline.is_expired
@@ -264,16 +246,12 @@ class AtomicMigrationEngine:
                         self._retry_batch(source, batch, job)
                         continue
                     source.has_succeeded = True
-                    done += batch.moves
-                    keys += number
-                    progress = MigrationProgress(sum(move.count for move in done), total, keys, 0, deadline.elapsed)
-                    self._context.report(progress)
-        left = [move for source in sources for batch in source.waiting for move in batch.moves]
-        progress = MigrationProgress(progress.slots_done, total, keys, 0, deadline.elapsed)
-        method = "atomic" if done else ""
-        return MigrationResult(
-            tuple(sorted(done)), tuple(sorted([*left, *self.failed_moves])), progress, method, tuple(self._notes)
-        )
+                    result.done, result.method = sorted([*result.done, *batch.moves]), "atomic"
+                    result.keys += number
+                    self._context.report(sum(move.count for move in result.done), total, result.keys)
+        result.remaining = [move for source in sources for batch in source.waiting for move in batch.moves]
+        result.seconds = deadline.elapsed
+        return result
 
     def _can_submit_batch(self, source: _SourceServer, sources: Sequence[_SourceServer]) -> bool:
         running = [batch.moves[0] for other in sources for batch, _keys in other.submitted.values()]
@@ -294,7 +272,7 @@ class AtomicMigrationEngine:
         If no job from this source has succeeded, for example because a password is missing, give up on its queued batches too.
         """
         reason = job.message or job.state
-        self._notes.append(f"slots {batch} were not moved atomically: {reason}")
+        self._result.notes.append(f"slots {batch} were not moved atomically: {reason}")
         if batch.slot_count == 1:
             self.failed_moves += batch.moves
             if not source.has_succeeded:

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping, Sequence
 
 from ...errors import OperationError
 from ..cluster_planner import NodeState
-from ..migration import MigrationContext, MigrationProgress, MigrationResult
+from ..migration import MigrationContext, MigrationResult
 from ..slot_planner import SlotMove
 from ..topology import DATABASES_SETTING
 from .atomic_migration import FIRST_VERSION, AtomicMigrationEngine
@@ -58,31 +58,36 @@ def require_target_databases(
             )
 
 
-def migrate_slots(
-    context: MigrationContext, moves: Sequence[SlotMove], budget: float | None, method: str
-) -> MigrationResult:
+def migrate_slots(context: MigrationContext, moves: Sequence[SlotMove], budget: float, method: str) -> MigrationResult:
     """Migrate slots atomically if both servers support it (AUTO, ATOMIC), otherwise key by key (AUTO, KEYS).
 
     Atomic migration is unsafe with multiple databases; see check_migration_method.
     AUTO falls back to key-by-key migration for failed jobs. It also migrates key by key if a rate or latency limit is set, because
     atomic migration cannot be throttled. Raises ValkeyError.
     """
-    limits = context.limits
-    is_throttled = limits.keys_per_second is not None or limits.max_p99 is not None
-    atomic_moves = (
-        []
-        if method == KEYS or (method == AUTO and is_throttled)
-        else [move for move in moves if _can_migrate_atomically(context, move)]
-    )
+    is_throttled = context.keys_per_second is not None or context.max_p99 is not None
+    may_be_atomic = method == ATOMIC or (method == AUTO and not is_throttled)
+    atomic_moves = [move for move in moves if may_be_atomic and _can_migrate_atomically(context, move)]
     rest = [move for move in moves if move not in atomic_moves]
     engine = AtomicMigrationEngine(context)
-    first = engine.run(atomic_moves, budget)
+    result = engine.run(atomic_moves, budget)
     if method == AUTO:
         rest += engine.failed_moves
-    left = None if budget is None else budget - first.progress.seconds
-    is_over_budget = left is not None and left <= 0 and bool(first.done)
-    second = None if is_over_budget or not rest else KeyMigrationEngine(context).run(rest, left)
-    return first if second is None and not rest else _merge_results(first, second, rest)
+    else:
+        result.remaining += engine.failed_moves
+    if not rest or (result.done and result.seconds >= budget):
+        result.remaining += rest
+        return result
+    by_key = KeyMigrationEngine(context, rest, budget - result.seconds).run()
+    return MigrationResult(
+        done=result.done + by_key.done,
+        remaining=result.remaining + by_key.remaining,
+        keys=result.keys + by_key.keys,
+        bytes=by_key.bytes,
+        seconds=result.seconds + by_key.seconds,
+        method="+".join(filter(None, (result.method, by_key.method))),
+        notes=result.notes,
+    )
 
 
 def _can_migrate_atomically(context: MigrationContext, move: SlotMove) -> bool:
@@ -93,20 +98,3 @@ def _can_migrate_atomically(context: MigrationContext, move: SlotMove) -> bool:
     """
     source, target = context.members[move.source], context.members[move.target]
     return source.version >= FIRST_VERSION and target.version >= FIRST_VERSION and source.databases == 1
-
-
-def _merge_results(first: MigrationResult, second: MigrationResult | None, rest: Sequence[SlotMove]) -> MigrationResult:
-    """Merge two outcomes. rest lists the moves assigned to the second engine."""
-    waiting = tuple(move for move in first.remaining if move not in rest)
-    if second is None:
-        return MigrationResult(first.done, (*waiting, *rest), first.progress, first.method, first.notes)
-    one, two = first.progress, second.progress
-    progress = MigrationProgress(
-        one.slots_done + two.slots_done,
-        one.slots_total + two.slots_total,
-        one.keys + two.keys,
-        one.bytes + two.bytes,
-        one.seconds + two.seconds,
-    )
-    method = "+".join(name for name in (first.method, second.method) if name)
-    return MigrationResult((*first.done, *second.done), (*waiting, *second.remaining), progress, method, first.notes)

@@ -8,22 +8,28 @@ block the source.
 
 from __future__ import annotations
 
-import math
 import time
 from collections import deque
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
+from functools import partial
 from threading import Event, Lock, Thread
 from typing import Any, NamedTuple
 
-from ...host.polling import Deadline
+from ...host.polling import Deadline, retry
 from .. import databases
 from ..connection import Client, ClientPool, Command, Endpoint, ReplyError, UnreachableError, raise_on_error
-from ..migration import MigrationContext, MigrationProgress, MigrationResult, can_run_concurrently
+from ..migration import MigrationContext, MigrationResult, can_run_concurrently
 from ..slot_planner import SlotMove
-from ..topology import parse_cluster_nodes, parse_info, parse_keyspace
 from .throttle import AdaptivePipelineSize, LatencyRegulator, RateLimiter, compute_percentile
 
+WORKERS = 4
+# Maximum size of one MIGRATE, with bytes measured by MEMORY USAGE.
+BATCH_KEYS, BATCH_BYTES = 100, 1024 * 1024
+# Maximum duration of one pipeline of MIGRATE commands.
+ROUND_SECONDS = 0.01
+MIGRATE_IDLE_MILLISECONDS = 60_000
 # Number of slots that a worker dequeues at a time.
 WINDOW_SLOTS = 32
 # Time allowed for clients to discover a node that previously had no slots.
@@ -50,24 +56,6 @@ class KeyBatch(NamedTuple):
     size: int
 
 
-class KeyMigrationEngine:
-    """The key-by-key implementation of MigrationEngine."""
-
-    def __init__(self, context: MigrationContext) -> None:
-        self._context = context
-
-    def run(self, moves: Sequence[SlotMove], budget: float | None = None) -> MigrationResult:
-        """Run the moves as described in MigrationEngine, migrating at least one window regardless of the budget."""
-        workers = _WorkerPool(self._context, interleave_slot_chunks(moves), budget)
-        workers.run()
-        return MigrationResult(
-            tuple(sorted(workers.done)),
-            tuple(sorted(workers.windows)),
-            workers.progress,
-            "keys" if workers.done else "",
-        )
-
-
 def split_into_slot_chunks(move: SlotMove) -> list[SlotMove]:
     """Split a move into windows."""
     starts = range(move.first, move.last + 1, WINDOW_SLOTS)
@@ -88,38 +76,26 @@ def interleave_slot_chunks(moves: Iterable[SlotMove]) -> list[SlotMove]:
     return windows
 
 
-class _WorkerPool:
+class KeyMigrationEngine:
     """A pool of workers that share a window queue, a rate limiter and a latency regulator."""
 
-    def __init__(self, context: MigrationContext, pending: Sequence[SlotMove], budget: float | None) -> None:
+    def __init__(self, context: MigrationContext, moves: Sequence[SlotMove], budget: float) -> None:
         self.context = context
-        self.windows = deque(pending)
-        self.done: list[SlotMove] = []
+        self.windows = deque(interleave_slot_chunks(moves))
+        self.rate_limiter = RateLimiter(context.keys_per_second)
+        self.regulator = LatencyRegulator(context.max_p99, max(1, min(WORKERS, len(self.windows))), ROUND_SECONDS)
+        self.budget = Deadline(budget)
+        self._result = MigrationResult(method="keys")
         self._active: list[SlotMove] = []
-        self.keys = 0
-        self.bytes = 0
-        limits = context.limits
-        self.rate_limiter = RateLimiter(limits.keys_per_second)
-        self.regulator = LatencyRegulator(
-            limits.max_p99, max(1, min(limits.parallel, len(pending))), limits.round_seconds
-        )
-        self._moved = 0
-        self._total = sum(move.count for move in pending)
-        self._budget = Deadline(math.inf if budget is None else budget)
+        self._moved, self._total = 0, sum(move.count for move in moves)
         self._has_started = False
         self._stop = Event()
         self._lock = Lock()
 
-    @property
-    def progress(self) -> MigrationProgress:
-        return MigrationProgress(self._moved, self._total, self.keys, self.bytes, self._budget.elapsed)
-
-    def run(self) -> None:
-        """Migrate windows until the queue is empty or time runs out. Raises the ValkeyError of the first failed worker."""
-        if not self.windows:
-            return
+    def run(self) -> MigrationResult:
+        """Migrate windows until the queue is empty or time runs out, but at least one. Raises the first worker's ValkeyError."""
         probe = Thread(target=self._probe_latency, args=(self._list_endpoints(),), daemon=True)
-        if self.context.limits.max_p99 is not None:
+        if self.context.max_p99 is not None:
             probe.start()
         try:
             with ThreadPoolExecutor(self.regulator.max_workers) as pool:
@@ -132,6 +108,9 @@ class _WorkerPool:
         finally:
             if probe.ident is not None:
                 probe.join()
+        return replace(
+            self._result, done=sorted(self._result.done), remaining=list(self.windows), seconds=self.budget.elapsed
+        )
 
     def _list_endpoints(self) -> list[Endpoint]:
         members = {member for move in self.windows for member in (move.source, move.target)}
@@ -145,9 +124,9 @@ class _WorkerPool:
                     worker.migrate_slot_chunk(window)
                     with self._lock:
                         self._active.remove(window)
-                        self.done.append(window)
+                        self._result.done.append(window)
                         self._moved += window.count
-                        self.context.report(self.progress)
+                        self.context.report(self._moved, self._total, self._result.keys)
         except BaseException:
             self._stop.set()
             raise
@@ -157,7 +136,7 @@ class _WorkerPool:
             pass
         while not self._stop.is_set():
             with self._lock:
-                if not self.windows or (self._budget.is_expired and self._has_started):
+                if not self.windows or (self.budget.is_expired and self._has_started):
                     return None
                 window = next((window for window in self.windows if can_run_concurrently(window, self._active)), None)
                 if window is not None:
@@ -171,9 +150,9 @@ class _WorkerPool:
     def record_progress(self, keys: int, size: int) -> None:
         """Record migrated keys and report progress."""
         with self._lock:
-            self.keys += keys
-            self.bytes += size
-            self.context.report(self.progress)
+            self._result.keys += keys
+            self._result.bytes += size
+            self.context.report(self._moved, self._total, self._result.keys)
 
     def _probe_latency(self, endpoints: Sequence[Endpoint]) -> None:
         """Continuously probe server latency and pass the results to the regulator."""
@@ -225,9 +204,7 @@ class _SlotStateWriter:
     def _has_new_owner(self, member: str, slots: Sequence[int], owner: str) -> bool:
         """Return whether a member lists this owner for all the slots and has none of them open."""
         try:
-            view = parse_cluster_nodes(
-                self._fleet.get_client(self._context.members[member].endpoint).run_command("CLUSTER", "NODES")
-            )
+            view = self._fleet.get_client(self._context.members[member].endpoint).query_cluster_view()
         except (UnreachableError, ReplyError):
             return False
         is_open = any(mark.slot in slots for mark in view.myself.marks)
@@ -239,15 +216,9 @@ class _SlotStateWriter:
         Retries for up to PUBLISH_SECONDS on NOREPLICAS, which the server returns if no replica acknowledges the change
         within 2 s. Source: clusterCommandSetSlot in Valkey 8.1.
         """
-        deadline = Deadline(PUBLISH_SECONDS)
-        while True:
-            try:
-                self._send_setslot(member, slots, state, peer)
-                return
-            except ReplyError as error:
-                # There is no notification when a replica catches up, so poll.
-                if error.code != "NOREPLICAS" or not deadline.wait_to_retry(PUBLISH_PAUSE):
-                    raise
+        # There is no notification when a replica catches up, so poll.
+        send = partial(self._send_setslot, member, slots, state, peer)
+        retry(send, ReplyError, PUBLISH_SECONDS, PUBLISH_PAUSE, lambda error: error.code == "NOREPLICAS")
 
     def _send_setslot(self, member: str, slots: Sequence[int], state: str, peer: str) -> None:
         endpoint = self._context.members[member].endpoint
@@ -261,7 +232,7 @@ class _SlotStateWriter:
 class _MigrationWorker:
     """A worker that migrates windows over dedicated connections."""
 
-    def __init__(self, workers: _WorkerPool, fleet: ClientPool) -> None:
+    def __init__(self, workers: KeyMigrationEngine, fleet: ClientPool) -> None:
         self._workers = workers
         self._context = workers.context
         self._fleet = fleet
@@ -276,10 +247,8 @@ class _MigrationWorker:
         """
         slots = range(move.first, move.last + 1)
         self._slot_states.set_slot_state(move.target, slots, "IMPORTING", move.source)
-        counts = _count_slot_keys(self._get_client(move.source), slots)
-        unknown = (
-            not self._context.members[move.target].has_slots and self._workers.progress.seconds < DISCOVERY_SECONDS
-        )
+        counts = databases.count_slot_keys(self._get_client(move.source), slots)
+        unknown = not self._context.members[move.target].has_slots and self._workers.budget.elapsed < DISCOVERY_SECONDS
         for group in group_slots_by_key_count(counts, self._size.keys, 1 if unknown else None):
             self._migrate_slots(move, group)
 
@@ -311,7 +280,7 @@ class _MigrationWorker:
         """
         source = self._get_client(move.source)
         while True:
-            counts = {slot: numbers for slot, numbers in _count_slot_keys(source, slots).items() if numbers}
+            counts = {slot: numbers for slot, numbers in databases.count_slot_keys(source, slots).items() if numbers}
             if not counts:
                 return
             slots = list(counts)
@@ -333,7 +302,6 @@ class _MigrationWorker:
         self, source: Client, database: int, slot_keys: Sequence[Sequence[bytes]]
     ) -> Iterator[KeyBatch]:
         """Split each slot's keys in the selected database into batches within the size limits."""
-        limits = self._context.limits
         sizes = deque(_run_raw_pipeline(source, [("MEMORY", "USAGE", key) for keys in slot_keys for key in keys]))
         for keys in slot_keys:
             batch: list[bytes] = []
@@ -341,7 +309,7 @@ class _MigrationWorker:
             for key in keys:
                 # A key that has expired since the lookup has no size.
                 size = sizes.popleft() or 0
-                if batch and (len(batch) >= limits.batch_keys or total + size > limits.batch_bytes):
+                if batch and (len(batch) >= BATCH_KEYS or total + size > BATCH_BYTES):
                     yield KeyBatch(database, batch, total)
                     batch, total = [], 0
                 batch.append(key)
@@ -374,7 +342,7 @@ class _MigrationWorker:
     def _dequeue_next_batches(self, pending: deque[KeyBatch]) -> list[KeyBatch]:
         taken: list[KeyBatch] = []
         keys = total = 0
-        while pending and keys < self._size.keys and total < self._context.limits.batch_bytes:
+        while pending and keys < self._size.keys and total < BATCH_BYTES:
             batch = pending.popleft()
             capacity = self._size.keys - keys
             if len(batch.keys) > capacity:
@@ -388,13 +356,9 @@ class _MigrationWorker:
 
     def _build_migrate_command(self, batch: KeyBatch, move: SlotMove) -> list[Any]:
         """Build the MIGRATE command. An interrupted MIGRATE can leave a stale copy on the target, hence REPLACE."""
-        target, timeout = self._context.members[move.target], self._context.limits.migrate_timeout
-        return [
-            *("MIGRATE", target.address, target.port, "", batch.database, timeout, "REPLACE"),
-            *self._fleet.options.migrate_auth_arguments,
-            "KEYS",
-            *batch.keys,
-        ]
+        target = self._context.members[move.target]
+        words = ["MIGRATE", target.address, target.port, "", batch.database, MIGRATE_IDLE_MILLISECONDS, "REPLACE"]
+        return [*words, *self._fleet.options.migrate_auth_arguments, "KEYS", *batch.keys]
 
 
 def group_slots_by_key_count(counts: KeyCounts, keys: int, slots: int | None = None) -> Iterator[KeyCounts]:
@@ -402,7 +366,7 @@ def group_slots_by_key_count(counts: KeyCounts, keys: int, slots: int | None = N
     group: dict[int, Mapping[int, int]] = {}
     size = 0
     for slot, numbers in counts.items():
-        number = databases.sum_key_counts(numbers)
+        number = sum(numbers.values())
         if group and (size + number > keys or len(group) == slots):
             yield group
             group, size = {}, 0
@@ -412,22 +376,9 @@ def group_slots_by_key_count(counts: KeyCounts, keys: int, slots: int | None = N
         yield group
 
 
-def _count_slot_keys(source: Client, slots: Sequence[int]) -> dict[int, dict[int, int]]:
-    """Count the keys per slot in all non-empty databases. Raises ValkeyError."""
-    used_databases = parse_keyspace(parse_info(source.run_command("INFO", "keyspace")))
-    return databases.parse_key_counts(
-        slots, used_databases, source.run_pipeline(databases.build_key_count_commands(slots, used_databases))
-    )
-
-
 def _run_raw_pipeline(client: Client, commands: Sequence[Command]) -> list[Any]:
     """Run commands and return the undecoded replies, since keys can be binary. Raises ReplyError."""
-    client.send(commands)
-    replies = [client.receive_raw() for _command in commands]
-    for command, reply in zip(commands, replies, strict=True):
-        if isinstance(reply, Exception):
-            raise ReplyError(client.endpoint, command[:2], str(reply))
-    return replies
+    return [raise_on_error(reply) for reply in client.run_raw_pipeline(commands)]
 
 
 def _is_already_done_error(error: ReplyError, state: str) -> bool:

@@ -4,19 +4,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
 
 from ...errors import OperationError
 from ..slot_planner import SlotMove
 from ..topology import ServerInfo
-
-
-@dataclass(frozen=True)
-class MoveWithKeyCount:
-    """A move and its key count."""
-
-    move: SlotMove
-    keys: int
 
 
 def select_maxmemory_moves(moves: Iterable[SlotMove], servers: Mapping[str, ServerInfo]) -> list[SlotMove]:
@@ -25,27 +16,23 @@ def select_maxmemory_moves(moves: Iterable[SlotMove], servers: Mapping[str, Serv
 
 
 def check_target_memory(
-    loads: Sequence[MoveWithKeyCount], servers: Mapping[str, ServerInfo], names: Mapping[str, str]
+    loads: Sequence[tuple[SlotMove, int]], servers: Mapping[str, ServerInfo], names: Mapping[str, str]
 ) -> None:
     """Raise OperationError if a server would exceed its `maxmemory`.
 
-    servers: keyed by node ID. The estimate uses the average key size on each source.
+    loads: each move with its key count. servers: keyed by node ID. The estimate uses the average key size on each source.
     """
     wanted: dict[str, float] = {}
-    for load in loads:
-        source = servers[load.move.source]
-        wanted[load.move.target] = wanted.get(load.move.target, 0) + load.keys * estimate_key_size(source)
-    missing = {
-        node: (size, servers[node].max_memory - servers[node].data_memory)
-        for node, size in wanted.items()
-        if size > servers[node].max_memory - servers[node].data_memory
-    }
-    if not missing:
+    for move, keys in loads:
+        wanted[move.target] = wanted.get(move.target, 0) + keys * estimate_key_size(servers[move.source])
+    free = {node: servers[node].max_memory - servers[node].data_memory for node in wanted}
+    too_small = sorted((names.get(node, node), node) for node, size in wanted.items() if size > free[node])
+    if not too_small:
         return
     details = ", ".join(
-        f"{names.get(node, node)} would receive about {format_mebibytes(size)} but has only {format_mebibytes(max(0, free))} free"
+        f"{name} would receive about {format_mebibytes(wanted[node])} but has only {format_mebibytes(max(0, free[node]))} free"
         f" (maxmemory {format_mebibytes(servers[node].max_memory)})"
-        for node, (size, free) in sorted(missing.items(), key=lambda item: names.get(item[0], item[0]))
+        for name, node in too_small
     )
     raise OperationError(
         f"There is not enough memory for the migration: {details}",
