@@ -17,11 +17,8 @@ module: _akka_azure_migrate
 short_description: Export an Akka.Persistence.Azure journal to an archive for PostgreSQL
 author: The holdfast.persistence authors (@holdfast)
 description:
-  - Reads events from Azure Table Storage and snapshots from Azure Blob Storage, unwraps their envelopes, and writes an archive that
-    M(holdfast.persistence.akka_import) can load into Akka.Persistence.Sql tables.
-  - Exports are incremental and skip the data listed in O(known), so you can run the module repeatedly while the application is live. Run a
-    final export after stopping the application.
-  - If an archive is incomplete or has not been imported yet, the next run appends to it. After the import, delete the archive directory.
+  - Writes the events and snapshots that are not listed in O(known) to the archive C(azure), for M(holdfast.persistence.akka_import).
+  - If the archive is incomplete or has not been imported yet, the next run appends to it. After the import, delete its directory.
 options:
   connection_string:
     description:
@@ -33,10 +30,6 @@ options:
       - Storage account name, as an alternative to O(connection_string). The azure-identity library then authenticates with the host's
         managed identity or the C(az login) credentials.
     type: str
-  endpoint_suffix:
-    description: DNS suffix of the storage endpoints for O(account).
-    type: str
-    default: core.windows.net
   table:
     description: Name of the journal table.
     type: str
@@ -68,10 +61,6 @@ options:
     description: Base directory on the target host. The archive is written to its C(events/LABEL) subdirectory.
     type: path
     required: true
-  archive:
-    description: Archive name, consisting of up to 63 lowercase letters, digits, hyphens and underscores.
-    type: str
-    default: azure
   part:
     description: Number of events per file. An interrupted run resumes after the last complete file.
     type: int
@@ -89,7 +78,6 @@ from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils.errors import OperationError
 from ..module_utils.events import akka, azure_download, export
-from ..module_utils.events.archive import validate_archive_name
 from ..module_utils.events.azure_account import AccountSettings, StorageAccount
 from ..module_utils.events.azure_download import DownloadOptions, ImportedActorProgress
 
@@ -98,14 +86,10 @@ def run(module: AnsibleModule) -> dict[str, object]:
     """Run the export, or preview it in check mode. Raises OperationError."""
     options = module.params
     settings = AccountSettings(
-        options["table"],
-        options["container"],
-        options["connection_string"] or "",
-        options["account"] or "",
-        options["endpoint_suffix"],
+        options["table"], options["container"], options["connection_string"] or "", options["account"] or ""
     )
     download_options = DownloadOptions(
-        validate_archive_name(options["archive"]),
+        "azure",
         options["mapping"],
         settings,
         options["snapshots_dir"],
@@ -125,7 +109,6 @@ def main() -> None:
         argument_spec={
             "connection_string": {"type": "str", "no_log": True},
             "account": {"type": "str"},
-            "endpoint_suffix": {"type": "str", "default": "core.windows.net"},
             "table": {"type": "str", "default": "AkkaPersistenceDefaultTable"},
             "container": {"type": "str", "default": "akka-persistence-default-container"},
             "snapshots_dir": {"type": "str", "default": ""},
@@ -133,7 +116,6 @@ def main() -> None:
             "known": {"type": "dict", "default": {}},
             "accept_adapters": {"type": "bool", "default": False},
             "directory": {"type": "path", "required": True},
-            "archive": {"type": "str", "default": "azure"},
             "part": {"type": "int", "default": azure_download.PART_EVENTS},
         },
         mutually_exclusive=[("connection_string", "account")],

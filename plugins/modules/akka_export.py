@@ -73,27 +73,14 @@ layout:
 from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils.errors import OperationError
-from ..module_utils.events import akka, akka_export, arguments, encryption
-from ..module_utils.events.export import ExportOptions
+from ..module_utils.events import akka, akka_export, arguments
+from ..module_utils.events.archive import AKKA
 from ..module_utils.events.export_module import EXPORT_ARGUMENTS, run_export
 
 
 def run(module: AnsibleModule) -> dict[str, object]:
     """Run the export, or preview it in check mode. Raises OperationError."""
-    options = module.params
-    schema, snapshot_schema = akka.choose_schema_names(
-        options["mapping"], options["schema"], options["snapshot_schema"]
-    )
-    export_options = ExportOptions(
-        name=options["archive"],
-        schema=schema,
-        parallel=options["parallel"],
-        rate=options["rate"],
-        level=options["level"],
-        recipients=encryption.parse_age_recipients(options["recipients"]),
-        extra={"mapping": options["mapping"], "snapshot_schema": snapshot_schema},
-    )
-    return run_export(akka_export.export_journal, export_options, options, check=module.check_mode)
+    return run_export(akka_export.export_journal, {**module.params, "kind": AKKA}, check=module.check_mode)
 
 
 def main() -> None:

@@ -121,28 +121,14 @@ layout:
 from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils.errors import OperationError
-from ..module_utils.events import arguments, encryption, export, ranges
-from ..module_utils.events.export import ExportOptions
+from ..module_utils.events import arguments, ranges
+from ..module_utils.events.export import export_store
 from ..module_utils.events.export_module import EXPORT_ARGUMENTS, run_export
 
 
 def run(module: AnsibleModule) -> dict[str, object]:
     """Run the export, or preview it in check mode. Raises OperationError."""
-    options = module.params
-    names = ("since", "until", "tenants", "types", "archived")
-    export_options = ExportOptions(
-        name=options["archive"],
-        schema=options["schema"],
-        selection=ranges.parse_event_filter(**{name: options[name] for name in names}),
-        format=options["format"],
-        documents=options["documents"],
-        carry=tuple(options["extra_tables"]),
-        parallel=options["parallel"],
-        rate=options["rate"],
-        level=options["level"],
-        recipients=encryption.parse_age_recipients(options["recipients"]),
-    )
-    return run_export(export.export_store, export_options, options, check=module.check_mode)
+    return run_export(export_store, {**module.params, "carry": module.params["extra_tables"]}, check=module.check_mode)
 
 
 def main() -> None:

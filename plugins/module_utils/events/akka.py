@@ -17,7 +17,7 @@ from typing import Any
 from ..errors import OperationError
 from ..postgresql.sql import quote_identifier, quote_literal
 from .marten import ExportTask
-from .marten_schema import Column, Table
+from .marten_schema import Table, format_columns, parse_table
 from .ranges import SequenceRange
 
 MAPPINGS = ("default", "postgresql")
@@ -107,9 +107,15 @@ class JournalLayout:
         return f"{quote_identifier(schema)}.{quote_identifier(table)}"
 
     @property
-    def tables(self) -> list[Table]:
-        """All tables."""
-        return [table for table in (self.journal, self.snapshots, self.tags, self.metadata) if table is not None]
+    def qualified_events(self) -> str:
+        """The quoted, schema-qualified name of the journal table."""
+        return self.qualify_table(self.journal.name)
+
+    @property
+    def tables(self) -> dict[str, Table]:
+        """The existing tables by their role in an archive, in the order of export."""
+        tables = {"journal": self.journal, "tags": self.tags, "metadata": self.metadata, "snapshots": self.snapshots}
+        return {role: table for role, table in tables.items() if table is not None}
 
 
 def choose_schema_names(mapping: str, schema: str = "", snapshot_schema: str = "") -> tuple[str, str]:
@@ -162,10 +168,10 @@ def parse_journal_layout(
         mapping,
         schema,
         snapshot_schema,
-        _parse_table(journal),
-        _parse_table(snapshots),
-        _parse_table(tags[0]) if tags else None,
-        _parse_table(metadata[0]) if metadata else None,
+        parse_table(journal),
+        parse_table(snapshots),
+        parse_table(tags[0]) if tags else None,
+        parse_table(metadata[0]) if metadata else None,
         journal["sequence"],
     )
 
@@ -188,11 +194,6 @@ def _require_table(
     return found
 
 
-def _parse_table(row: Mapping[str, Any]) -> Table:
-    columns = tuple(Column(column["name"], column["type"], column["required"]) for column in row["columns"])
-    return Table(row["name"], columns, tuple(row["key"] or ()))
-
-
 def serialize_journal_layout(journal: JournalLayout) -> dict[str, Any]:
     """Return the journal layout as recorded in an archive."""
     return {"mapping": journal.mapping, "schema": journal.schema, "snapshot_schema": journal.snapshot_schema}
@@ -205,7 +206,7 @@ def plan_export_tasks(journal: JournalLayout, planned: Sequence[SequenceRange]) 
             f"journal-{number:06}",
             journal.journal.name,
             "journal",
-            f"SELECT {journal.journal.format_columns('e.')} FROM {journal.qualify_table(journal.journal.name)} e "
+            f"SELECT {journal.journal.format_columns('e.')} FROM {journal.qualified_events} e "
             f"WHERE e.ordering BETWEEN {part.first} AND {part.last} ORDER BY e.ordering",
             journal.journal.names,
             "",
@@ -214,8 +215,8 @@ def plan_export_tasks(journal: JournalLayout, planned: Sequence[SequenceRange]) 
         )
         for number, part in enumerate(planned, 1)
     ]
-    for role, table in (("tags", journal.tags), ("metadata", journal.metadata), ("snapshots", journal.snapshots)):
-        if table is not None:
+    for role, table in journal.tables.items():
+        if role != "journal":
             query = f"SELECT {table.format_columns()} FROM {journal.qualify_table(table.name)}"
             found.append(ExportTask(role, table.name, role, query, table.names))
     return found
@@ -237,7 +238,7 @@ def _build_placeholder_condition(journal: JournalLayout) -> str:
 
 def build_new_events_table_sql(journal: JournalLayout) -> str:
     """Build SQL that creates a table of the staged rows missing from the journal."""
-    table = journal.qualify_table(journal.journal.name)
+    table = journal.qualified_events
     existing = f"SELECT 1 FROM {table} t WHERE {_build_event_join(journal, 't', 'e')} AND NOT ({_build_placeholder_condition(journal)})"
     return f"CREATE TEMPORARY TABLE {NEW_EVENTS} AS SELECT e.* FROM {STAGED_EVENTS} e WHERE NOT EXISTS ({existing})"
 
@@ -247,7 +248,7 @@ def build_conflict_queries(journal: JournalLayout) -> dict[str, str]:
 
     A row flagged as deleted only reserves a sequence number and may have lost its payload, so it never counts as a different event.
     """
-    names, table = journal.names, journal.qualify_table(journal.journal.name)
+    names, table = journal.names, journal.qualified_events
     return {
         "the journal has a different event with the same sequence number": (
             f"SELECT DISTINCT e.persistence_id FROM {STAGED_EVENTS} e JOIN {table} t ON {_build_event_join(journal, 't', 'e')} "
@@ -265,27 +266,24 @@ def build_row_numbering_query() -> str:
     return f"SELECT f.*, row_number() OVER (ORDER BY ordering) AS place FROM {NEW_EVENTS} f"
 
 
-def build_batch_table_sql(journal: JournalLayout, ordering: str, positions: tuple[int, int]) -> list[str]:
+def build_batch_table_sql(journal: JournalLayout, ordering: str, first: int, last: int) -> str:
     """Build SQL that creates a batch from an inclusive range of positions, allocating new `ordering` values in dense mode."""
-    first, last = positions
     number = f"nextval({quote_literal(journal.sequence)})" if ordering == DENSE else "f.ordering"
     picked = f"SELECT * FROM {NEW_EVENTS} WHERE place BETWEEN {first} AND {last} ORDER BY place"
-    return [
-        f"CREATE TEMPORARY TABLE batch ON COMMIT DROP AS SELECT f.*, {number} AS new_ordering FROM ({picked}) f",
-    ]
+    return f"CREATE TEMPORARY TABLE batch ON COMMIT DROP AS SELECT f.*, {number} AS new_ordering FROM ({picked}) f"
 
 
 def build_batch_inserts(journal: JournalLayout, columns: Sequence[str], tag_columns: Sequence[str]) -> list[str]:
     """Build SQL that inserts a batch and its tags, overriding `ordering` in case it is GENERATED ALWAYS."""
-    listed = ", ".join(map(quote_identifier, columns))
-    table = journal.qualify_table(journal.journal.name)
+    listed = format_columns(columns)
+    table = journal.qualified_events
     drawn = ", ".join("new_ordering" if name == "ordering" else quote_identifier(name) for name in columns)
     found = [
         f"DELETE FROM {table} t USING batch e WHERE {_build_event_join(journal, 't', 'e')} AND {_build_placeholder_condition(journal)}",
         f"INSERT INTO {table} ({listed}) OVERRIDING SYSTEM VALUE SELECT {drawn} FROM batch ORDER BY place",
     ]
     if journal.tags is not None and tag_columns:
-        named = ", ".join(map(quote_identifier, tag_columns))
+        named = format_columns(tag_columns)
         values = ", ".join(
             {"ordering_id": "b.new_ordering"}.get(name, f"t.{quote_identifier(name)}") for name in tag_columns
         )
@@ -298,12 +296,12 @@ def build_batch_inserts(journal: JournalLayout, columns: Sequence[str], tag_colu
 
 def build_gap_count_query(journal: JournalLayout) -> str:
     """Build a query that counts unused `ordering` values. These gaps delay tag queries."""
-    return f"SELECT coalesce(max(ordering) - min(ordering) + 1 - count(*), 0) FROM {journal.qualify_table(journal.journal.name)}"
+    return f"SELECT coalesce(max(ordering) - min(ordering) + 1 - count(*), 0) FROM {journal.qualified_events}"
 
 
 def build_time_to_offset_query(journal: JournalLayout, ticks: int) -> str:
     """Build a query that converts a time offset to the `ordering` value after which a reader can resume without missing events."""
-    table = journal.qualify_table(journal.journal.name)
+    table = journal.qualified_events
     later = f"(SELECT min(ordering) - 1 FROM {table} WHERE {journal.names.created} > {ticks})"
     return f"SELECT coalesce({later}, (SELECT max(ordering) FROM {table}), 0)"
 
@@ -314,9 +312,7 @@ def build_snapshot_ahead_query(journal: JournalLayout) -> str:
     Such an actor recovers but then reuses sequence numbers. The metadata table is included because it retains the numbers of deleted rows.
     """
     names = journal.names
-    known = [
-        f"SELECT persistence_id, max({names.number}) AS n FROM {journal.qualify_table(journal.journal.name)} GROUP BY 1"
-    ]
+    known = [f"SELECT persistence_id, max({names.number}) AS n FROM {journal.qualified_events} GROUP BY 1"]
     if journal.metadata is not None:
         known.append(
             f"SELECT persistence_id, max({journal.metadata_seq_nr_column}) FROM {journal.qualify_table(journal.metadata.name)} GROUP BY 1"

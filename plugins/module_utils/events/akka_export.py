@@ -17,6 +17,7 @@ from .export import (
     ExportOptions,
     ExportResult,
     find_existing_archive,
+    has_same_rows,
     serialize_table_schemas,
 )
 from .marten import ExportTask
@@ -34,46 +35,30 @@ def export_journal(
     database: EventStoreDatabase, destination: ArchiveDestination, options: ExportOptions, *, check: bool = False
 ) -> ExportResult | dict[str, Any]:
     """Export a journal, or return a preview if `check` is set. Raises OperationError."""
-    archives.validate_archive_name(options.name)
-    there = (
-        None
-        if destination.always_new
-        else find_existing_archive(destination.backup_dir, options, archives.AKKA, database.name)
-    )
-    if there:
-        return there
-    schemas = akka.choose_schema_names(options.extra["mapping"], options.schema, options.extra["snapshot_schema"])
+    if existing := find_existing_archive(destination, options, archives.AKKA, database.name):
+        return existing
+    mapping, schemas = options.extra["mapping"], (options.schema, options.extra["snapshot_schema"])
+    schemas = akka.choose_schema_names(mapping, *schemas)
     with database.use_application_login(schemas, writes=False) as owner, owner.connect(PROGRAM) as session:
         session.execute("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY")
-        journal = read_journal_layout(
-            session, options.extra["mapping"], options.schema, options.extra["snapshot_schema"]
-        )
-        table = journal.qualify_table(journal.journal.name)
+        journal = read_journal_layout(session, mapping, *schemas)
+        table = journal.qualified_events
         first, last, number = session.fetch_rows(f"SELECT min(ordering), max(ordering), count(*) FROM {table}")[0]
         planned = ranges.split_sequence_ranges([None if first is None else (first, last)], [int(number)], options.part)
         tasks = akka.plan_export_tasks(journal, planned)
+        layout = akka.serialize_journal_layout(journal)
         if check:
-            return {
-                "shape": akka.serialize_journal_layout(journal),
-                "events": int(number),
-                "parts": [task.file for task in tasks],
-            }
+            return {"shape": layout, "events": int(number), "parts": [task.file for task in tasks]}
         metadata = {
             "kind": archives.AKKA,
-            "shape": {
-                **akka.serialize_journal_layout(journal),
-                "lost": session.fetch_column(akka.build_snapshot_ahead_query(journal)),
-            },
-            "tables": serialize_table_schemas(journal.tables, tasks),
+            "shape": {**layout, "lost": session.fetch_column(akka.build_snapshot_ahead_query(journal))},
+            "tables": serialize_table_schemas(journal.tables.values(), tasks),
             "sequences": {"": session.fetch_int(build_last_ordering_query(journal))},
         }
 
         def is_unchanged(task: ExportTask, rows: int, oldest: int) -> bool:
-            if task.role != "journal":
-                return False
             where = [f"e.ordering BETWEEN {task.first} AND {task.last}"]
-            number, old = session.fetch_rows(ranges.build_rows_unchanged_query(table, where, oldest))[0]
-            return int(number) == rows and old
+            return task.role == "journal" and has_same_rows(session, table, where, rows, oldest)
 
         return ArchiveWriter(owner, destination, options, session, metadata, is_unchanged).write(tasks)
 

@@ -1,27 +1,31 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
 """Import an Akka.NET archive by staging it, comparing it with the journal, and inserting the new rows in batches."""
 
-# pylint cannot follow the relative import of the exceptions' base class.
-# pylint: disable=bad-exception-cause
 from __future__ import annotations
 
-import os
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
 from ..errors import OperationError
-from ..postgresql.client import Connection, SqlError
+from ..postgresql.client import Connection
 from ..postgresql.sql import quote_identifier, quote_literal
-from . import akka, akka_sync, compression, encryption
+from . import akka, akka_sync, encryption
 from . import archive as archives
 from .akka import JournalLayout
 from .akka_export import build_last_ordering_query, read_journal_layout
 from .archive import Archive, ArchivePart
-from .database import EventStoreDatabase
-from .import_target import BATCH, MAX_LISTED, PROGRAM, REFUSE, acquire_import_lock
-from .marten_schema import Table, find_missing_columns
-
-LOCK_SECONDS = 30
+from .database import LOCK_TIMEOUT, UNIQUE_VIOLATION, EventStoreDatabase, translate_sql_error
+from .import_target import (
+    BATCH,
+    LOCK_SECONDS,
+    MAX_LISTED,
+    PROGRAM,
+    REFUSE,
+    acquire_import_lock,
+    copy_part_file,
+    format_first_items,
+)
+from .marten_schema import find_missing_columns, format_columns
 
 
 @dataclass(frozen=True)
@@ -98,7 +102,7 @@ def _require_compatible_journal(journal: JournalLayout, archive: Archive) -> Non
         )
     missing = []
     for part in archive.parts:
-        table = _find_target_table(journal, part)
+        table = journal.tables.get(part.role)
         if part.role in akka_sync.TABLES:
             continue
         if table is None:
@@ -110,16 +114,6 @@ def _require_compatible_journal(journal: JournalLayout, archive: Archive) -> Non
             f"Schema {journal.schema} is incompatible with archive {archive.name}: {'; '.join(missing)}. Nothing was written",
             "Create the tables by starting an application with the same settings, then retry the import.",
         )
-
-
-def _find_target_table(journal: JournalLayout, part: ArchivePart) -> Table | None:
-    tables = {
-        "journal": journal.journal,
-        "tags": journal.tags,
-        "metadata": journal.metadata,
-        "snapshots": journal.snapshots,
-    }
-    return tables.get(part.role)
 
 
 @dataclass(frozen=True)
@@ -139,29 +133,21 @@ class _StagedArchive:
 
     def load_staging_tables(self) -> None:
         for part in self.archive.parts:
-            table = _find_target_table(self.journal, part)
+            table = self.journal.tables.get(part.role)
             if table is None and part.role not in akka_sync.TABLES:
                 continue
             stage = _get_staging_table(part)
-            listed = ", ".join(map(quote_identifier, part.columns))
+            listed = format_columns(part.columns)
             if self.session.fetch_value(f"SELECT to_regclass('pg_temp.{stage}') IS NULL"):
                 self.session.execute(
                     f"CREATE TEMPORARY TABLE {stage} AS SELECT {listed} FROM {self.journal.qualify_table(table.name)} WITH NO DATA"
                     if table
                     else akka_sync.build_staging_table_sql(part.role)
                 )
-            if not part.rows:
-                continue
-            with compression.open_decompressed_file(
-                os.path.join(self.directory, part.file), self.desired.identity
-            ) as descriptor:
-                rows = self.session.copy_from(f"{stage} ({listed})", descriptor)
-            if rows != part.rows:
-                raise OperationError(
-                    f"{part.file} contains {rows} rows instead of {part.rows}", "Use another copy of the archive."
-                )
+            if part.rows:
+                copy_part_file(self.session, part, stage, self.directory, self.desired.identity)
         if self.session.fetch_value(f"SELECT to_regclass('pg_temp.{akka.STAGED_EVENTS}') IS NULL"):
-            journal = self.journal.qualify_table(self.journal.journal.name)
+            journal = self.journal.qualified_events
             self.session.execute(f"CREATE TEMPORARY TABLE {akka.STAGED_EVENTS} AS SELECT * FROM {journal} WITH NO DATA")
         self.session.execute(f"ANALYZE {akka.STAGED_EVENTS}")
 
@@ -171,9 +157,8 @@ class _StagedArchive:
             if not found:
                 continue
             if self.desired.on_conflict == REFUSE:
-                more = f" and {len(found) - MAX_LISTED} more" if len(found) > MAX_LISTED else ""
                 raise OperationError(
-                    f"Archive {self.archive.name} has conflicts: {reason}. Affected IDs: {', '.join(found[:MAX_LISTED])}{more}. "
+                    f"Archive {self.archive.name} has conflicts: {reason}. Affected IDs: {format_first_items(found)}. "
                     "Nothing was written",
                     "Set on_conflict=skip to leave these IDs unchanged.",
                 )
@@ -194,11 +179,9 @@ class _StagedArchive:
 
     def build_missing_rows_query(self, part: ArchivePart) -> str:
         """Build a query for staged snapshot or metadata rows whose key is not in the target table."""
-        table = _find_target_table(self.journal, part)
-        if table is None:
-            raise AssertionError(f"{part.file}: target table unexpectedly missing after validation")
+        table = self.journal.tables[part.role]
         same = " AND ".join(f"t.{quote_identifier(name)} = s.{quote_identifier(name)}" for name in table.key)
-        listed = ", ".join(f"s.{quote_identifier(name)}" for name in part.columns)
+        listed = format_columns(part.columns, "s.")
         existing = f"SELECT 1 FROM {self.journal.qualify_table(table.name)} t WHERE {same}"
         return f"SELECT {listed} FROM {_get_staging_table(part)} s WHERE NOT EXISTS ({existing})"
 
@@ -266,7 +249,7 @@ def _require_free_ordering_ids(staged: _StagedArchive) -> None:
         raise OperationError(
             f"Archive {staged.archive.name} has no ordering values to preserve", "Retry the import with ordering=dense."
         )
-    table = staged.journal.qualify_table(staged.journal.journal.name)
+    table = staged.journal.qualified_events
     taken = staged.session.fetch_rows(
         f"SELECT f.ordering FROM {akka.NEW_EVENTS} f JOIN {table} t USING (ordering) ORDER BY 1 LIMIT {MAX_LISTED}"
     )
@@ -280,10 +263,18 @@ def _require_free_ordering_ids(staged: _StagedArchive) -> None:
 
 def _insert_batch(staged: _StagedArchive, first: int) -> None:
     session, journal = staged.session, staged.journal
-    table = journal.qualify_table(journal.journal.name)
+    table = journal.qualified_events
     session.execute("BEGIN")
     session.execute(f"SET LOCAL lock_timeout = '{LOCK_SECONDS}s'")
-    try:
+    locked = (
+        f"The import stopped between batches because another transaction held a lock on {table} for over {LOCK_SECONDS} s. "
+        "The data imported so far is consistent. End that transaction, then retry the import."
+    )
+    written = f"An actor wrote to the journal while that actor's events were being imported from {staged.archive.name}"
+    remedy = (
+        "The current batch was rolled back, and earlier batches are intact. Stop the actors, then retry the import."
+    )
+    with translate_sql_error(LOCK_TIMEOUT, locked), translate_sql_error(UNIQUE_VIOLATION, written, remedy):
         session.execute(f"LOCK TABLE {table} IN SHARE ROW EXCLUSIVE MODE")
         if staged.desired.ordering == akka.DENSE:
             # A sequence that is behind the table would generate duplicate values.
@@ -291,28 +282,11 @@ def _insert_batch(staged: _StagedArchive, first: int) -> None:
                 f"SELECT setval({quote_literal(journal.sequence)}, m.n) FROM (SELECT max(ordering) AS n FROM {table}) m, "
                 f"{journal.sequence} s WHERE m.n > s.last_value"
             )
-        for statement in akka.build_batch_table_sql(
-            journal, staged.desired.ordering, (first, first + staged.desired.batch - 1)
-        ):
+        last = first + staged.desired.batch - 1
+        session.execute(akka.build_batch_table_sql(journal, staged.desired.ordering, first, last))
+        columns, tag_columns = _get_columns(staged, "journal"), _get_columns(staged, "tags")
+        for statement in akka.build_batch_inserts(journal, columns, tag_columns):
             session.execute(statement)
-        for statement in akka.build_batch_inserts(
-            journal, _get_columns(staged, "journal"), _get_columns(staged, "tags")
-        ):
-            session.execute(statement)
-    except SqlError as error:
-        if error.state == "55P03":
-            raise OperationError(
-                f"The import stopped between batches because another transaction held a lock on {table} for over {LOCK_SECONDS} s. "
-                "The data imported so far is consistent",
-                "End that transaction, then retry the import.",
-            ) from error
-        if error.state == "23505":
-            raise OperationError(
-                f"An actor wrote to the journal while that actor's events were being imported from {staged.archive.name} ({error}). "
-                "The current batch was rolled back, and earlier batches are intact",
-                "Stop the actors, then retry the import.",
-            ) from error
-        raise
     session.execute("COMMIT")
 
 
@@ -338,7 +312,7 @@ def _apply_source_deletions(staged: _StagedArchive, result: AkkaImportResult) ->
         "WHERE m.persistence_id = a.persistence_id"
     )
     if journal.tags is not None:
-        session.execute(akka_sync.build_delete_tags_sql(journal, newest))
+        session.execute(akka_sync.build_delete_tags_sql(journal, journal.tags, newest))
     for statement in (
         akka_sync.build_delete_events_sql(journal, newest),
         akka_sync.build_delete_snapshots_sql(journal, newest),
@@ -372,10 +346,8 @@ def _require_empty_result(staged: _StagedArchive, query: str, problem: str) -> N
 
 def _insert_missing_rows(staged: _StagedArchive, role: str) -> None:
     for part in staged.archive.get_parts(role):
-        table = _find_target_table(staged.journal, part)
-        if table is None:
-            raise AssertionError(f"{part.file}: target table unexpectedly missing after validation")
-        listed = ", ".join(map(quote_identifier, part.columns))
+        table = staged.journal.tables[part.role]
+        listed = format_columns(part.columns)
         staged.session.execute(
             f"INSERT INTO {staged.journal.qualify_table(table.name)} ({listed}) "
             f"{staged.build_missing_rows_query(part)} ON CONFLICT DO NOTHING"
@@ -389,7 +361,7 @@ def _get_columns(staged: _StagedArchive, role: str) -> Sequence[str]:
 def _advance_sequence(staged: _StagedArchive) -> None:
     if staged.desired.ordering == akka.KEEP:
         highest = int(staged.archive.sequences.get("", 0))
-        table = staged.journal.qualify_table(staged.journal.journal.name)
+        table = staged.journal.qualified_events
         staged.session.execute(
             f"SELECT setval({quote_literal(staged.journal.sequence)}, greatest({highest}, m.n, s.last_value)) "
             f"FROM (SELECT coalesce(max(ordering), 1) AS n FROM {table}) m, {staged.journal.sequence} s"

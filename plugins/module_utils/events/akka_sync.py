@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from ..postgresql.sql import quote_identifier
 from .akka import NEW_EVENTS, STAGED_EVENTS, JournalLayout
+from .marten_schema import Table
 
 ACTORS, RETAINED, CHECKSUMS = "actors", "kept", "proofs"
 # Column types of the tables that exist only in migration archives.
@@ -23,7 +24,7 @@ def build_last_seq_nr_query(journal: JournalLayout) -> str:
     """Build a query that returns each actor's last sequence number and its snapshot times by sequence number, as JSON."""
     names = journal.names
     events = (
-        f"SELECT persistence_id AS id, max({names.number}) AS last FROM {journal.qualify_table(journal.journal.name)} "
+        f"SELECT persistence_id AS id, max({names.number}) AS last FROM {journal.qualified_events} "
         f"WHERE NOT {names.deleted} GROUP BY 1"
     )
     snapshots = (
@@ -45,7 +46,7 @@ def build_staging_table_sql(table: str) -> str:
 def build_ahead_of_source_query(journal: JournalLayout) -> str:
     """Build a query for actors that are ahead of the source."""
     return (
-        f"SELECT a.persistence_id FROM stage_{ACTORS} a WHERE EXISTS (SELECT 1 FROM {journal.qualify_table(journal.journal.name)} t "
+        f"SELECT a.persistence_id FROM stage_{ACTORS} a WHERE EXISTS (SELECT 1 FROM {journal.qualified_events} t "
         f"WHERE t.persistence_id = a.persistence_id AND t.{journal.names.number} > a.highest) ORDER BY 1"
     )
 
@@ -90,7 +91,7 @@ def build_row_numbering_query(journal: JournalLayout) -> str:
 
 def build_event_mismatch_query(journal: JournalLayout) -> str:
     """Build a query for actors whose staged events are missing from the journal or differ from it."""
-    names, table = journal.names, journal.qualify_table(journal.journal.name)
+    names, table = journal.names, journal.qualified_events
     return (
         f"SELECT DISTINCT a.persistence_id FROM stage_{ACTORS} a JOIN {STAGED_EVENTS} e USING (persistence_id) LEFT JOIN {table} t "
         f"ON (t.persistence_id, t.{names.number}) = (e.persistence_id, e.{names.number}) "
@@ -103,7 +104,7 @@ def build_count_mismatch_query(journal: JournalLayout) -> str:
     names = journal.names
     return (
         f"SELECT a.persistence_id FROM stage_{ACTORS} a CROSS JOIN LATERAL (SELECT count(*) AS events, "
-        f"coalesce(max(t.{names.number}), 0) AS last FROM {journal.qualify_table(journal.journal.name)} t "
+        f"coalesce(max(t.{names.number}), 0) AS last FROM {journal.qualified_events} t "
         f"WHERE t.persistence_id = a.persistence_id AND NOT t.{names.deleted}) h "
         "WHERE (h.events, h.last) IS DISTINCT FROM (a.events, a.last) ORDER BY 1"
     )
@@ -119,19 +120,17 @@ def _build_deleted_condition(journal: JournalLayout, newest: int) -> str:
     )
 
 
-def build_delete_tags_sql(journal: JournalLayout, newest: int) -> str:
+def build_delete_tags_sql(journal: JournalLayout, tags: Table, newest: int) -> str:
     """Build SQL that removes the tags of events deleted from the source."""
-    if journal.tags is None:
-        raise AssertionError("the journal has no tags table")
     return (
-        f"DELETE FROM {journal.qualify_table(journal.tags.name)} g USING {journal.qualify_table(journal.journal.name)} t, stage_{ACTORS} a "
+        f"DELETE FROM {journal.qualify_table(tags.name)} g USING {journal.qualified_events} t, stage_{ACTORS} a "
         f"WHERE g.ordering_id = t.ordering AND {_build_deleted_condition(journal, newest)}"
     )
 
 
 def build_delete_events_sql(journal: JournalLayout, newest: int) -> str:
     """Build SQL that removes events deleted from the source."""
-    table = journal.qualify_table(journal.journal.name)
+    table = journal.qualified_events
     return f"DELETE FROM {table} t USING stage_{ACTORS} a WHERE {_build_deleted_condition(journal, newest)}"
 
 
@@ -147,7 +146,7 @@ def build_delete_snapshots_sql(journal: JournalLayout, newest: int) -> str:
 
 def build_placeholder_inserts(journal: JournalLayout, newest: int) -> list[str]:
     """Build SQL that preserves emptied actors' sequence numbers as the plugin does, with a flagged row and, if used, a metadata row."""
-    names, table = journal.names, journal.qualify_table(journal.journal.name)
+    names, table = journal.names, journal.qualified_events
     emptied = f"SELECT a.persistence_id, a.highest FROM stage_{ACTORS} a WHERE a.events = 0 AND a.highest > 0"
     found = [
         f"INSERT INTO {table} (persistence_id, {names.number}, {names.created}, {names.deleted}, {names.payload}, manifest) "

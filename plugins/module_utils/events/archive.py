@@ -12,7 +12,7 @@ from __future__ import annotations
 import hashlib
 import json
 import re
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import asdict, dataclass, field
 from typing import Any
 
@@ -94,9 +94,22 @@ class Archive:
         """The public keys used to encrypt the files, if any."""
         return tuple(self.source.get("asked", {}).get("recipients", ()))
 
+    @property
+    def event_count(self) -> int:
+        """The number of events in an archive of either kind."""
+        return self.totals.get("events", self.totals.get("journal", 0))
+
     def get_parts(self, *roles: str) -> list[ArchivePart]:
         """Return the parts with the given roles, in archive order."""
         return [part for part in self.parts if part.role in roles]
+
+
+def count_rows_by_role(parts: Iterable[ArchivePart]) -> dict[str, int]:
+    """Return the value of Archive.totals."""
+    totals: dict[str, int] = {}
+    for part in parts:
+        totals[part.role] = totals.get(part.role, 0) + part.rows
+    return totals
 
 
 def validate_archive_name(name: str) -> str:

@@ -47,14 +47,13 @@ class JournalRow(NamedTuple):
 class AccountSettings:
     """Storage account settings: a connection string, or an account name for use with azure-identity (managed identity or az login).
 
-    `table` stores the journal and `container` the snapshots. `suffix` is the endpoint suffix.
+    `table` stores the journal and `container` the snapshots.
     """
 
     table: str
     container: str
     connection_string: str = ""
     account: str = ""
-    suffix: str = "core.windows.net"
 
 
 class StorageAccount:
@@ -78,7 +77,7 @@ class StorageAccount:
                 self._blobs = ContainerClient.from_connection_string(settings.connection_string, settings.container)
             else:
                 credential = _create_credential()
-                hosts = [f"https://{settings.account}.{service}.{settings.suffix}" for service in ("table", "blob")]
+                hosts = [f"https://{settings.account}.{service}.core.windows.net" for service in ("table", "blob")]
                 self._table = TableClient(hosts[0], settings.table, credential=credential)
                 self._blobs = ContainerClient(hosts[1], settings.container, credential=credential)
         except ValueError as error:

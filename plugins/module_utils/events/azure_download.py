@@ -14,7 +14,7 @@ import os
 import shutil
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict, astuple, dataclass, field
 from typing import Any
 
 from ..backup.storage import clock, store
@@ -121,16 +121,19 @@ class _ArchiveWriter:
                 with contextlib.suppress(FileNotFoundError):
                     os.unlink(os.path.join(self.path, name))
 
-    def write_part(self, role: str, table: str, columns: Sequence[str], rows: Iterable[bytes]) -> int:
-        """Write rows to a new part and return the row count."""
+    def write_part(self, role: str, table: str, columns: Sequence[str], rows: Iterable[bytes]) -> None:
+        """Write rows to a new part."""
         number = sum(part.role == role for part in self.parts) + 1
         name = f"{role}-{number:06}.copy.zst"
         written, count = compression.write_compressed_file(
             os.path.join(self.path, name), lambda descriptor: _write_rows(rows, descriptor), LEVEL
         )
         self.parts.append(ArchivePart(name, table, role, count, tuple(columns)))
-        self.files.append(ManifestFile(name, written.bytes, written.sha256))
-        return count
+        self.files.append(written)
+
+    def write_sync_part(self, table: str, rows: Iterable[bytes]) -> None:
+        """Write rows of one of the akka_sync.TABLES to a new part."""
+        self.write_part(table, table, tuple(akka_sync.TABLES[table]), rows)
 
     def save_progress(self) -> None:
         """Record the completed parts so that an interrupted run can be resumed."""
@@ -144,9 +147,6 @@ class _ArchiveWriter:
     def finalize(self, newest: int) -> None:
         """Finalize the archive. `newest` is the time of the latest event or snapshot in Azure, in ticks."""
         schema, snapshot_schema = akka.choose_schema_names(self.options.mapping)
-        totals: dict[str, int] = {}
-        for part in self.parts:
-            totals[part.role] = totals.get(part.role, 0) + part.rows
         archive = Archive(
             kind=archives.AKKA,
             name=self.options.name,
@@ -164,7 +164,7 @@ class _ArchiveWriter:
                 "newest": newest,
             },
             parts=tuple(self.parts),
-            totals=totals,
+            totals=archives.count_rows_by_role(self.parts),
         )
         partial = PartialArchive(self.path, self.label, clock.get_utc_time())
         self.path = export.write_manifest(ArchiveDestination(""), partial, archive, tuple(self.files))
@@ -182,10 +182,8 @@ def _write_rows(rows: Iterable[bytes], descriptor: int) -> int:
 def find_previous_archive(directory: str, options: DownloadOptions) -> _ArchiveWriter | None:
     """Return the previous run's archive, if any, keeping only its event parts. Raises OperationError."""
     found = None
-    for name in store.list_backup_directories(directory, archives.ENGINE):
-        label = name.removesuffix(manifests.PARTIAL)
-        if label.partition("-")[2] == options.name:
-            found = _load_previous_archive(os.path.join(directory, archives.ENGINE, name), label, options) or found
+    for path, label in export.list_named_archives(directory, options.name):
+        found = _load_previous_archive(path, label, options) or found
     return found
 
 
@@ -209,8 +207,8 @@ def _load_previous_archive(path: str, label: str, options: DownloadOptions) -> _
 
 def _load_download_state(path: str) -> dict[str, Any]:
     """Load the state file of an interrupted run, or derive the state from a completed run's manifest."""
-    with contextlib.suppress(OSError, ValueError), open(os.path.join(path, STATE_FILE), encoding="utf-8") as file:
-        return json.load(file)
+    if state := export.load_resume_state(path):
+        return state
     with contextlib.suppress(OSError, ValueError, KeyError):
         with open(os.path.join(path, manifests.FILE_NAME), encoding="utf-8") as file:
             manifest = json.load(file)
@@ -225,17 +223,12 @@ def _load_download_state(path: str) -> dict[str, Any]:
 def _open_archive(directory: str, options: DownloadOptions) -> _ArchiveWriter:
     """Reopen the existing archive or start a new one. Raises OperationError."""
     writer = find_previous_archive(directory, options)
-    for name in store.list_backup_directories(directory, archives.ENGINE):
-        path = os.path.join(directory, archives.ENGINE, name)
-        if name.removesuffix(manifests.PARTIAL).partition("-")[2] == options.name and (
-            writer is None or path != writer.path
-        ):
+    for path, _label in export.list_named_archives(directory, options.name):
+        if writer is None or path != writer.path:
             shutil.rmtree(path)
     if writer is None:
-        label = manifests.generate_backup_label(
-            clock.get_utc_time(), options.name, store.list_backup_directories(directory, archives.ENGINE)
-        )
-        writer = _ArchiveWriter(options, store.create_partial_backup_dir(directory, archives.ENGINE, label), label)
+        partial = export.create_partial_archive(directory, options.name)
+        writer = _ArchiveWriter(options, partial.path, partial.label)
     writer.begin_writing()
     return writer
 
@@ -247,17 +240,17 @@ def preview_download(
     writer = find_previous_archive(directory, options)
     checksums = writer.read_checksums() if writer else []
     blobs = _list_snapshots(account, options)
-    survey = _scan_row_keys(account, imported)
-    reached = azure_format.compute_resume_seq_numbers(imported.events, checksums, survey)
+    summary = _scan_row_keys(account, imported)
+    reached = azure_format.compute_resume_seq_numbers(imported.events, checksums, summary)
     return {
         "events": (writer.count_rows("journal") if writer else 0)
         + sum(
             actor.last - max(reached.get(name, 0), actor.first - 1)
-            for name, actor in survey.actors.items()
+            for name, actor in summary.actors.items()
             if actor.last > reached.get(name, 0)
         ),
         "snapshots": sum(not imported.has_snapshot(blob) for blob in blobs),
-        **_summarize_azure_journal(survey, blobs, _PersistenceIdMap(imported, blobs, checksums)),
+        **_summarize_azure_journal(summary, blobs, _PersistenceIdMap(imported, blobs, checksums)),
     }
 
 
@@ -269,30 +262,30 @@ def download_journal(
     checksums = writer.read_checksums()
     # List snapshots before reading events, so that no snapshot is ahead of the events.
     blobs = _list_snapshots(account, options)
-    survey, reached = TableSummary(), {}
+    summary, reached = TableSummary(), {}
     if imported.events or checksums:
-        survey = _scan_row_keys(account, imported)
-        reached = azure_format.compute_resume_seq_numbers(imported.events, checksums, survey)
-        rows = _read_rows(account, azure_format.plan_partition_queries(survey, reached))
+        summary = _scan_row_keys(account, imported)
+        reached = azure_format.compute_resume_seq_numbers(imported.events, checksums, summary)
+        rows = _read_rows(account, azure_format.plan_partition_queries(summary, reached))
     else:
         rows = account.read_rows(azure_format.build_key_range_filters())
     names = _PersistenceIdMap(imported, blobs, checksums)
-    _EventConverter(options, survey, reached, names).write(writer, rows)
+    _EventConverter(options, summary, reached, names).write(writer, rows)
     blobs = _download_snapshots(account, writer, blobs, imported)
     actors = (
-        azure_format.encode_copy_row([names.get_persistence_id(key), one.first, one.last, one.events, one.highest])
-        for key, one in survey.actors.items()
+        azure_format.encode_copy_row([names[key], one.first, one.last, one.events, one.highest])
+        for key, one in summary.actors.items()
     )
     kept = (azure_format.encode_copy_row([blob.persistence_id, blob.number, blob.ticks]) for blob in blobs)
-    for table, lines in ((akka_sync.ACTORS, actors), (akka_sync.RETAINED, kept)):
-        writer.write_part(table, table, tuple(akka_sync.TABLES[table]), lines)
-    writer.finalize(max([survey.newest, *(blob.ticks for blob in blobs)]))
+    writer.write_sync_part(akka_sync.ACTORS, actors)
+    writer.write_sync_part(akka_sync.RETAINED, kept)
+    writer.finalize(max([summary.newest, *(blob.ticks for blob in blobs)]))
     return {
         "label": writer.label,
         "path": writer.path,
         "events": writer.count_rows("journal"),
         "snapshots": writer.count_rows("snapshots"),
-        **_summarize_azure_journal(survey, blobs, names),
+        **_summarize_azure_journal(summary, blobs, names),
     }
 
 
@@ -305,13 +298,13 @@ def _scan_row_keys(account: StorageAccount, imported: ImportedActorProgress) -> 
             seen.add_row(row.partition, row.key, row.highest, row.ticks, row.tags)
         return seen
 
-    survey = TableSummary()
+    summary = TableSummary()
     with ThreadPoolExecutor(REQUESTS) as pool:
         for seen in pool.map(
             scan, azure_format.build_key_range_filters(map(azure_format.to_partition_key, imported.events), REQUESTS)
         ):
-            survey.merge(seen)
-    return survey
+            summary.merge(seen)
+    return summary
 
 
 def _read_rows(account: StorageAccount, reads: Sequence[PartitionQuery]) -> Iterator[JournalRow]:
@@ -333,35 +326,28 @@ def _list_snapshots(account: StorageAccount, options: DownloadOptions) -> list[S
     return [blob for blob in found if blob is not None]
 
 
-class _PersistenceIdMap:
-    """Maps partitions to persistence IDs taken from envelopes or blob names, falling back to a guess."""
+class _PersistenceIdMap(dict[str, str]):
+    """Persistence IDs by partition, taken from envelopes or blob names. The ID of any other partition is guessed."""
 
     def __init__(
         self, imported: ImportedActorProgress, blobs: Iterable[SnapshotBlob], checksums: Iterable[EventChecksum]
     ) -> None:
-        ids = itertools.chain(
-            imported.events, (blob.persistence_id for blob in blobs), (one.persistence_id for one in checksums)
-        )
-        self._found = {azure_format.to_partition_key(name): name for name in ids}
+        ids = [*imported.events, *(blob.persistence_id for blob in blobs), *(one.persistence_id for one in checksums)]
+        super().__init__((azure_format.to_partition_key(name), name) for name in ids)
 
-    def record_id(self, partition: str, persistence_id: str) -> None:
-        """Record the ID found in an envelope."""
-        self._found[partition] = persistence_id
-
-    def get_persistence_id(self, partition: str) -> str:
-        """Return the persistence ID for a partition."""
-        return self._found.get(partition) or azure_format.guess_persistence_id(partition)
+    def __missing__(self, partition: str) -> str:
+        return azure_format.guess_persistence_id(partition)
 
 
 def _summarize_azure_journal(
-    survey: TableSummary, blobs: Sequence[SnapshotBlob], names: _PersistenceIdMap
+    summary: TableSummary, blobs: Sequence[SnapshotBlob], names: _PersistenceIdMap
 ) -> dict[str, Any]:
-    ids = [names.get_persistence_id(partition) for partition in survey.actors]
+    ids = [names[partition] for partition in summary.actors]
     return {
         "actors": len(ids),
         "foreign_snapshots": azure_format.find_snapshot_id_collisions(ids, blobs),
-        "half_written": sorted(names.get_persistence_id(partition) for partition in survey.half_written),
-        "left_behind": survey.unrecognized,
+        "half_written": sorted(names[partition] for partition in summary.half_written),
+        "left_behind": summary.unrecognized,
     }
 
 
@@ -370,7 +356,7 @@ class _EventConverter:
     """Converts Azure table rows to archive files."""
 
     options: DownloadOptions
-    survey: TableSummary
+    summary: TableSummary
     reached: Mapping[str, int]
     names: _PersistenceIdMap
 
@@ -386,18 +372,13 @@ class _EventConverter:
             writer.write_part("journal", akka.NAMES[mapping].journal, COLUMNS[mapping], lines)
             if mapping == "default":
                 writer.write_part("tags", "tags", TAG_COLUMNS, tags)
-            checksums = (
-                azure_format.encode_copy_row(list(asdict(checksum).values()))
-                for checksum in accumulator.get_checksums()
-            )
-            writer.write_part(
-                akka_sync.CHECKSUMS, akka_sync.CHECKSUMS, tuple(akka_sync.TABLES[akka_sync.CHECKSUMS]), checksums
-            )
+            checksums = (azure_format.encode_copy_row(astuple(one)) for one in accumulator.get_checksums())
+            writer.write_sync_part(akka_sync.CHECKSUMS, checksums)
             writer.save_progress()
 
     def _decode_new_events(self, rows: Iterator[JournalRow]) -> Iterator[tuple[Event, JournalRow]]:
         for row in rows:
-            self.survey.add_row(row.partition, row.key, row.highest, row.ticks, row.tags)
+            self.summary.add_row(row.partition, row.key, row.highest, row.ticks, row.tags)
             number = azure_format.parse_sequence_number(row.key)
             if number <= self.reached.get(row.partition, 0):
                 continue
@@ -414,7 +395,7 @@ class _EventConverter:
                     "PostgreSQL journal cannot store",
                     "If the adapter can read events without a manifest, enable accept_adapters to discard the manifests.",
                 )
-            self.names.record_id(row.partition, event.persistence_id)
+            self.names[row.partition] = event.persistence_id
             yield event, row
 
     def _encode_events(

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import bisect
 import hashlib
+import itertools
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -218,7 +219,7 @@ class TableSummary:
             actor.events += 1
 
     def merge(self, other: TableSummary) -> None:
-        """Merge in a survey of other partitions."""
+        """Merge in the summary of other partitions."""
         self.actors |= other.actors
         self.newest = max(self.newest, other.newest)
         self.unrecognized += other.unrecognized
@@ -269,11 +270,11 @@ class PartitionQuery:
         return f"PartitionKey ge {_quote_odata_string(self.first)} and PartitionKey le {_quote_odata_string(self.last)}"
 
 
-def plan_partition_queries(survey: TableSummary, reached: Mapping[str, int]) -> list[PartitionQuery]:
+def plan_partition_queries(summary: TableSummary, reached: Mapping[str, int]) -> list[PartitionQuery]:
     """Plan reads covering every event after the `reached` sequence numbers. Adjacent unread partitions are merged into one read."""
     found: list[PartitionQuery] = []
     can_merge = False
-    for partition, actor in survey.actors.items():
+    for partition, actor in summary.actors.items():
         after = reached.get(partition, 0)
         if actor.last <= after:
             can_merge = can_merge and not actor.events
@@ -299,14 +300,14 @@ class EventChecksum:
 
 
 def compute_resume_seq_numbers(
-    known: Mapping[str, int], checksums: Iterable[EventChecksum], survey: TableSummary
+    known: Mapping[str, int], checksums: Iterable[EventChecksum], summary: TableSummary
 ) -> dict[str, int]:
     """Return the last sequence number per partition that PostgreSQL and pending archives cover without a gap."""
     found = {to_partition_key(name): number for name, number in known.items()}
     for checksum in checksums:
         partition = to_partition_key(checksum.persistence_id)
         existing = found.get(partition, 0)
-        begins = survey.actors[partition].first if partition in survey.actors else 1
+        begins = summary.actors[partition].first if partition in summary.actors else 1
         if checksum.first <= max(existing + 1, begins):
             found[partition] = max(existing, checksum.last)
     return found
@@ -316,29 +317,20 @@ class ChecksumAccumulator:
     """Accumulates checksums over events that are grouped by actor."""
 
     def __init__(self) -> None:
-        self._found: list[list[int | str]] = []
-        self._digest = hashlib.sha256()
+        self._events: list[tuple[str, int, bytes]] = []
 
-    def add(self, one: Event) -> None:
+    def add(self, event: Event) -> None:
         """Add an event to its actor's checksum."""
-        last = self._found[-1] if self._found else None
-        if last is None or last[0] != one.persistence_id:
-            self._finish_checksum()
-            last = [one.persistence_id, one.number, 0, 0, ""]
-            self._found.append(last)
-            self._digest = hashlib.sha256()
-        last[2] = one.number
-        last[3] = int(last[3]) + 1
-        self._digest.update(hashlib.sha256(one.content.data).digest())
-
-    def _finish_checksum(self) -> None:
-        if self._found:
-            self._found[-1][4] = self._digest.hexdigest()
+        self._events.append((event.persistence_id, event.number, hashlib.sha256(event.content.data).digest()))
 
     def get_checksums(self) -> list[EventChecksum]:
         """Return the accumulated checksums."""
-        self._finish_checksum()
-        return [EventChecksum(str(a), int(b), int(c), int(d), str(e)) for a, b, c, d, e in self._found]
+        checksums = []
+        for persistence_id, events in itertools.groupby(self._events, lambda event: event[0]):
+            _ids, numbers, digests = zip(*events, strict=True)
+            sha256 = hashlib.sha256(b"".join(digests)).hexdigest()
+            checksums.append(EventChecksum(persistence_id, numbers[0], numbers[-1], len(numbers), sha256))
+        return checksums
 
 
 _ESCAPED = str.maketrans({"\\": "\\\\", "\t": "\\t", "\n": "\\n", "\r": "\\r"})

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 
 from ..postgresql.sql import quote_identifier
 from . import marten
-from .marten_schema import IDENTITY, TAG_VERSIONS, StoreLayout, Table
+from .marten_schema import TAG_VERSIONS, StoreLayout, Table, find_stream_column
 
 
 @dataclass(frozen=True)
@@ -41,9 +41,7 @@ def _plan_table_backfill(layout: StoreLayout, table: Table, names: Sequence[str]
     )
     existing = f"SELECT 1 FROM {layout.qualify_table(table.name)} t WHERE {_build_join_condition(table.key or names)}"
     query = f"SELECT * FROM ({rows}) a WHERE NOT EXISTS ({existing})"
-    return TableBackfill(
-        table.name, query, f"{_build_insert_clause(layout, table, names)} {query} ON CONFLICT DO NOTHING"
-    )
+    return TableBackfill(table.name, query, f"{layout.build_insert(table.name, names)} {query} ON CONFLICT DO NOTHING")
 
 
 def _build_tags_query(layout: StoreLayout, table: Table, names: Sequence[str]) -> str:
@@ -60,10 +58,12 @@ def _build_tags_query(layout: StoreLayout, table: Table, names: Sequence[str]) -
 
 def _build_stream_rows_query(layout: StoreLayout, table: Table, names: Sequence[str]) -> str:
     """Build a query for identities or natural keys, skipping streams that have one because an application may have changed it."""
-    stream = "id" if table.name == IDENTITY else next(name for name in names if name in ("stream_id", "stream_key"))
+    stream = find_stream_column(table.name, names)
     tenant = ["tenant_id"] * ("tenant_id" in names and layout.tenancy == "conjoined")
     named = " AND ".join([f"s.id = a.{stream}", *(f"s.{name} = a.{name}" for name in tenant)])
-    streams = f"{marten.STAGED_STREAMS} s JOIN {layout.qualify_table(layout.streams.name)} m USING ({', '.join(layout.stream_key_columns)})"
+    streams = (
+        f"{marten.STAGED_STREAMS} s JOIN {layout.qualified_streams} m USING ({', '.join(layout.stream_key_columns)})"
+    )
     return (
         f"SELECT a.* FROM {marten.get_staging_table_name(table.name)} a WHERE EXISTS (SELECT 1 FROM {streams} WHERE {named}) "
         f"AND NOT EXISTS (SELECT 1 FROM {layout.qualify_table(table.name)} t WHERE {_build_join_condition([stream, *tenant])})"
@@ -86,9 +86,7 @@ def plan_unknown_table_backfill(layout: StoreLayout, table: Table, names: Sequen
     theirs, ours = (f"ROW({', '.join(f'{alias}.{quote_identifier(name)}' for name in names)})::text" for alias in "ta")
     existing = f"SELECT 1 FROM {layout.qualify_table(table.name)} t WHERE {theirs} = {ours}"
     query = f"SELECT a.* FROM {marten.get_staging_table_name(table.name)} a WHERE NOT EXISTS ({existing})"
-    return TableBackfill(
-        table.name, query, f"{_build_insert_clause(layout, table, names)} OVERRIDING SYSTEM VALUE {query}"
-    )
+    return TableBackfill(table.name, query, f"{layout.build_insert(table.name, names)} OVERRIDING SYSTEM VALUE {query}")
 
 
 def build_conflict_queries(layout: StoreLayout, table: Table, names: Sequence[str], append: bool) -> dict[str, str]:
@@ -102,10 +100,6 @@ def build_conflict_queries(layout: StoreLayout, table: Table, names: Sequence[st
             f"SELECT 1 FROM ({missing}) a JOIN {layout.qualify_table(table.name)} t ON {_build_join_condition(table.key)}"
         )
     return found
-
-
-def _build_insert_clause(layout: StoreLayout, table: Table, names: Sequence[str]) -> str:
-    return f"INSERT INTO {layout.qualify_table(table.name)} ({', '.join(map(quote_identifier, names))})"
 
 
 def _build_join_condition(names: Sequence[str]) -> str:

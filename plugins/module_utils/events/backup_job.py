@@ -22,18 +22,15 @@ from . import (
     akka_export,
     akka_import,
     akka_sync,
-    encryption,
     export,
     import_target,
     marten_import,
-    ranges,
 )
 from . import archive as archives
 from .database import EventStoreDatabase
-from .export import ArchiveDestination, ExportOptions, ExportResult
+from .export import ArchiveDestination, ExportResult
 
 ENGINE = export.ENGINE
-_SELECTION = ("since", "until", "tenants", "types", "archived")
 
 
 def run_export_job(context: BackupContext, job: BackupJob) -> JobResult:
@@ -47,41 +44,8 @@ def run_export_job(context: BackupContext, job: BackupJob) -> JobResult:
     result = export_archive(context, {"archive": job.name, **options}, always_new=True)
     if not isinstance(result, ExportResult):
         raise OperationError("Export jobs do not support check mode.")
-    number = result.archive.totals.get("events", result.archive.totals.get("journal", 0))
-    return JobResult(
-        f"{number} events from {result.archive.source['database']}", {ENGINE: [result.label]}, result.bytes
-    )
-
-
-def parse_export_options(desired: Mapping[str, Any]) -> tuple[str, ExportOptions]:
-    """Parse user options into an archive kind and export options. Raises OperationError."""
-    kind = desired.get("kind") or archives.MARTEN
-    name = archives.validate_archive_name(desired.get("archive") or "")
-    parallel, rate = int(desired.get("parallel") or 0), int(desired.get("rate") or 0)
-    recipients = encryption.parse_age_recipients(desired.get("recipients") or ())
-    if kind == archives.AKKA:
-        mapping = desired.get("mapping") or "default"
-        schema, snapshot_schema = akka.choose_schema_names(
-            mapping, desired.get("schema") or "", desired.get("snapshot_schema") or ""
-        )
-        more = {"mapping": mapping, "snapshot_schema": snapshot_schema}
-        return kind, ExportOptions(name, schema, parallel=parallel, rate=rate, recipients=recipients, extra=more)
-    if kind != archives.MARTEN:
-        raise OperationError(f"Unknown kind {kind!r}. Choose from {archives.MARTEN}, {archives.AKKA}.")
-    archive_format = desired.get("format") or "archive"
-    if archive_format not in archives.ENCODINGS:
-        raise OperationError(f"Unknown format {archive_format!r}. Choose from {', '.join(archives.ENCODINGS)}.")
-    return kind, ExportOptions(
-        name,
-        desired.get("schema") or "events",
-        ranges.parse_event_filter(**{name: desired[name] for name in _SELECTION if desired.get(name)}),
-        format=archive_format,
-        documents=desired.get("documents", True),
-        carry=tuple(desired.get("carry") or ()),
-        parallel=parallel,
-        rate=rate,
-        recipients=recipients,
-    )
+    message = f"{result.archive.event_count} events from {result.archive.source['database']}"
+    return JobResult(message, {ENGINE: [result.label]}, result.bytes)
 
 
 def export_archive(
@@ -90,7 +54,7 @@ def export_archive(
     """Export from the most suitable member. `always_new` creates a new archive even if the name is in use. Raises OperationError."""
     if not desired.get("database"):
         raise OperationError("The database option is required.")
-    kind, options = parse_export_options(desired)
+    kind, options = export.parse_export_options(desired)
     cluster = contexts.wait_for_leader(context, 60)
     errors = []
     for member in contexts.rank_dump_sources(cluster, desired.get("source") or "replica"):
@@ -110,12 +74,17 @@ def export_archive(
 
 def read_actor_progress(context: BackupContext, desired: Mapping[str, Any]) -> dict[str, Any]:
     """Return each actor's last sequence number and snapshot times from the primary's journal. Raises OperationError."""
-    leader = contexts.wait_for_leader(context, 30).leader
-    if leader is None:
-        raise OperationError("The cluster has just lost its leader", "Retry the operation.")
+    leader = _await_leader(context)
     chosen = (desired.get("mapping") or "default", desired.get("schema") or "", desired.get("snapshot_schema") or "")
     with _build_store_database(context, leader, desired["database"]).connect(import_target.PROGRAM) as session:
         return session.fetch_value(akka_sync.build_last_seq_nr_query(akka_export.read_journal_layout(session, *chosen)))
+
+
+def _await_leader(context: BackupContext) -> PatroniMember:
+    leader = contexts.wait_for_leader(context, 30).leader
+    if leader is None:
+        raise OperationError("The cluster has just lost its leader", "Retry the operation.")
+    return leader
 
 
 def _build_store_database(
@@ -134,33 +103,22 @@ def import_archive(context: BackupContext, desired: Mapping[str, Any], *, check:
     """
     if not desired.get("database"):
         raise OperationError("The database option is required.")
-    leader = contexts.wait_for_leader(context, 30).leader
-    if leader is None:
-        raise OperationError("The cluster has just lost its leader", "Retry the operation.")
+    leader = _await_leader(context)
     backup_dir = desired.get("directory") or context.backup_dir
     label, archive, directory = export.open_archive(backup_dir, desired.get("archive") or "")
     password = desired.get("password") or ""
     database = _build_store_database(context, leader, desired["database"], password)
-    if (desired.get("kind") or archives.MARTEN) == archives.AKKA:
-        names: tuple[str, ...] = (
-            "mapping",
-            "schema",
-            "snapshot_schema",
-            "ordering",
-            "on_conflict",
-            "offsets",
-            "identity",
-        )
-        chosen = akka_import.AkkaImportOptions(**_parse_import_options(desired, names, {"mapping": "default"}))
-        journal = akka_import.import_archive(database, archive, directory, chosen, check=check)
-        return {"label": label, "primary": leader.name, "changed": journal.changed, **journal.__dict__}
-    names = ("schema", "mode", "on_conflict", "rebuild_keys", "documents", "identity")
-    locks = tuple(int(lock) for lock in desired.get("accept_locks") or ())
-    store = import_target.MartenImportOptions(
-        **_parse_import_options(desired, names, {"schema": "events"}), accept_locks=locks
-    )
-    result = marten_import.import_archive(database, archive, directory, store, check=check)
-    return {"label": label, "primary": leader.name, "changed": result.changed, **result.__dict__}
+    result: akka_import.AkkaImportResult | import_target.MartenImportResult
+    if desired.get("kind") == archives.AKKA:
+        names = ("mapping", "schema", "snapshot_schema", "ordering", "on_conflict", "offsets", "identity")
+        journal = akka_import.AkkaImportOptions(**_parse_import_options(desired, names, {"mapping": "default"}))
+        result = akka_import.import_archive(database, archive, directory, journal, check=check)
+    else:
+        defaults = {"schema": "events", "accept_locks": tuple(map(int, desired.get("accept_locks") or ()))}
+        options = ("schema", "mode", "on_conflict", "rebuild_keys", "documents", "identity")
+        store = import_target.MartenImportOptions(**_parse_import_options(desired, options, defaults))
+        result = marten_import.import_archive(database, archive, directory, store, check=check)
+    return {"label": label, "primary": leader.name, "changed": result.changed, **vars(result)}
 
 
 def _parse_import_options(

@@ -1,18 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
 """Bulk-load an archive into an empty store, either in parallel or with the keys dropped."""
 
-# pylint cannot follow the relative import of the exceptions' base class.
-# pylint: disable=bad-exception-cause
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
 from ..errors import OperationError
-from ..postgresql.client import Connection, SqlError
+from ..postgresql.client import Connection
 from . import finalize, foreign_keys, indexes
 from .archive import ArchivePart
+from .database import UNIQUE_VIOLATION, translate_sql_error
 from .import_target import PROGRAM, MartenImportResult, MartenImportSession
-from .marten_schema import PROGRESSION
+from .marten_schema import IDENTITY, PROGRESSION
 from .workers import run_workers
 
 
@@ -30,19 +29,14 @@ def load_into_empty_store(target: MartenImportSession, check: bool) -> MartenImp
     if check:
         result.sequences = finalize.compute_sequence_values(target)
         return result
-    try:
+    problem = f"An application wrote to schema {target.layout.schema} during the import"
+    remedy = "Stop the application, then retry the import to add the remaining rows."
+    with translate_sql_error(UNIQUE_VIOLATION, problem, remedy):
         if target.desired.rebuild_keys:
             with indexes.drop_and_rebuild_indexes(target.session, target.layout):
                 _copy_all_tables(target, parallel=False)
         else:
             _copy_all_tables(target, parallel=True)
-    except SqlError as error:
-        if error.state != "23505":
-            raise
-        raise OperationError(
-            f"An application wrote to schema {target.layout.schema} during the import ({error})",
-            "Stop the application, then retry the import to add the remaining rows.",
-        ) from error
     finalize.finalize_import(target, result)
     return result
 
@@ -58,8 +52,9 @@ def _reject_projection_progress(target: MartenImportSession) -> None:
 
 
 def _copy_all_tables(target: MartenImportSession, parallel: bool) -> None:
+    identities = [part for part in target.archive.get_parts("side") if part.table == IDENTITY]
     # Load referenced rows first: streams, then events, then tags.
-    for part in [*target.archive.get_parts("streams"), *target.get_auxiliary_parts("mt_streams_identity")]:
+    for part in [*target.archive.get_parts("streams"), *identities]:
         target.copy_archive_part(target.session, part)
     events = target.archive.get_parts("events")
     if parallel:
@@ -68,7 +63,7 @@ def _copy_all_tables(target: MartenImportSession, parallel: bool) -> None:
         for part in events:
             target.copy_archive_part(target.session, part)
     for part in target.archive.get_parts("side", "other"):
-        if part.table != "mt_streams_identity":
+        if part.table != IDENTITY:
             target.copy_archive_part(target.session, part)
 
 
@@ -82,7 +77,7 @@ def _copy_events(target: MartenImportSession, session: Connection, part: Archive
     session.execute(foreign_keys.DISABLE_ROW_CHECKS)
     target.copy_archive_part(session, part)
     written = f"e.seq_id BETWEEN {part.first} AND {part.last}"
-    orphans = foreign_keys.build_missing_streams_query(layout, layout.qualify_table(layout.events.name), written)
+    orphans = foreign_keys.build_missing_streams_query(layout, layout.qualified_events, written)
     if found := session.fetch_value(f"{orphans} LIMIT 1"):
         raise OperationError(
             f"{part.file} contains events for stream {found}, which is in neither the archive nor the store."

@@ -11,9 +11,9 @@ import subprocess
 import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
 from typing import IO, Any
 
+from ..backup.storage.manifest import ManifestFile
 from ..errors import OperationError
 from ..host.polling import sleep
 from ..host.process import ChildProcess
@@ -25,18 +25,10 @@ _PIPE_BYTES = 1 << 20
 _NICE = 10
 
 
-@dataclass(frozen=True)
-class WrittenFile:
-    """The size and SHA-256 checksum of a written file."""
-
-    bytes: int
-    sha256: str
-
-
 def write_compressed_file(
     path: str, produce: Callable[[int], int], level: int, rate: float = 0.0, recipients: Sequence[str] = ()
-) -> tuple[WrittenFile, int]:
-    """Write a file as one checksummed zstd frame, and return its WrittenFile record and row count. Raises OperationError.
+) -> tuple[ManifestFile, int]:
+    """Write a file as one checksummed zstd frame, and return its manifest entry and row count. Raises OperationError.
 
     `produce` writes the data to the given file descriptor and returns the row count. `rate` limits writes in bytes per second (0 for
     no limit). The frame is encrypted if there are `recipients`.
@@ -50,7 +42,7 @@ def write_compressed_file(
         encryption.encrypt_stream(require_pipe(process.stdout), recipients) as content,
     ):
         os.close(reading)
-        written: list[WrittenFile] = []
+        written: list[ManifestFile] = []
         drain = threading.Thread(target=lambda: written.append(_copy_to_file(content, file, rate)))
         drain.start()
         try:
@@ -70,7 +62,7 @@ def require_pipe(stream: IO[Any] | None) -> IO[Any]:
     return stream
 
 
-def _copy_to_file(source: IO[Any], file: IO[bytes], rate: float) -> WrittenFile:
+def _copy_to_file(source: IO[Any], file: IO[bytes], rate: float) -> ManifestFile:
     """Copy a pipe to a file at no more than `rate` bytes per second."""
     digest, size, begun = hashlib.sha256(), 0, time.monotonic()
     while block := os.read(source.fileno(), _BLOCK_BYTES):
@@ -82,7 +74,7 @@ def _copy_to_file(source: IO[Any], file: IO[bytes], rate: float) -> WrittenFile:
         size += len(block)
         if rate:
             sleep(size / rate - (time.monotonic() - begun))
-    return WrittenFile(size, digest.hexdigest())
+    return ManifestFile(os.path.basename(file.name), size, digest.hexdigest())
 
 
 @contextlib.contextmanager

@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
 """Connect to the database of an event store, and stream COPY data out of it without parsing it in Python."""
 
+# pylint cannot follow the relative import of the exceptions' base class.
+# pylint: disable=bad-exception-cause
 from __future__ import annotations
 
 import contextlib
@@ -21,6 +23,8 @@ from .compression import require_pipe, start_low_priority_process
 
 _LONGEST_ERROR = 1500
 _SETTINGS = {"timezone": "UTC", "intervalstyle": "iso_8601", "jit": "off"}
+# SQLSTATE codes.
+LOCK_TIMEOUT, UNIQUE_VIOLATION, PERMISSION_DENIED = "55P03", "23505", "42501"
 # Writes a single column as unescaped lines. Values must not contain control characters.
 AS_LINES = "WITH (FORMAT csv, QUOTE E'\\x01', DELIMITER E'\\x02')"
 
@@ -115,6 +119,17 @@ class EventStoreDatabase:
         parameters = {**self.client.parameters, "application_name": application}
         settings = {**_SETTINGS, **(self.client.settings or {}), "role": self.role or "none"}
         return replace(self.client, parameters=parameters, settings=settings, connect_timeout=10, timeout=None)
+
+
+@contextlib.contextmanager
+def translate_sql_error(state: str, problem: str, consequence: str = "") -> Iterator[None]:
+    """Convert an SqlError with this SQLSTATE to an OperationError. With a `consequence`, the message also quotes the error."""
+    try:
+        yield
+    except SqlError as error:
+        if error.state != state:
+            raise
+        raise OperationError(f"{problem} ({error}). {consequence}" if consequence else problem) from error
 
 
 def _copy_to_descriptor(run: Callable[[str], int], options: str, query: str, descriptor: int) -> int:

@@ -28,6 +28,7 @@ from . import archive as archives
 from . import compression, export
 from .archive import Archive
 from .database import EventStoreDatabase
+from .marten_schema import format_columns
 
 USER = "postgres"
 PORT = 5435
@@ -116,13 +117,12 @@ def load_and_verify_archive(
         for name, table in archive.tables.items():
             columns = ", ".join(f"{quote_identifier(column)} {kind}" for column, kind in table["columns"].items())
             session.execute(f"CREATE TABLE drill.{quote_identifier(name)} ({columns})")
-        if archive.get_parts("cuts"):
-            part = archive.get_parts("cuts")[0]
+        for part in archive.get_parts("cuts"):
             columns = ", ".join(f"{quote_identifier(column)} text" for column in part.columns)
             session.execute(f"CREATE TABLE drill.{quote_identifier(part.table)} ({columns})")
         for part in archive.parts:
             with compression.open_decompressed_file(os.path.join(directory, part.file)) as descriptor:
-                listed = ", ".join(map(quote_identifier, part.columns))
+                listed = format_columns(part.columns)
                 rows = session.copy_from(f"drill.{quote_identifier(part.table)} ({listed})", descriptor)
             if rows != part.rows:
                 checks.append(DrillCheck(part.file, False, f"{rows} of {part.rows} rows"))
@@ -131,13 +131,11 @@ def load_and_verify_archive(
         )
         for name, table in archive.tables.items():
             if table["key"]:
-                key = ", ".join(map(quote_identifier, table["key"]))
+                key = format_columns(table["key"])
                 session.execute(f"ALTER TABLE drill.{quote_identifier(name)} ADD PRIMARY KEY ({key})")
         seconds = time.monotonic() - begun
         for name, query in (_MARTEN_CHECKS if archive.kind == archives.MARTEN else {}).items():
-            if archive.encoding != archives.COPY_TEXT or (
-                name == "no gaps" and (archive.cut or archive.selection.get("types"))
-            ):
+            if name == "no gaps" and (archive.cut or archive.selection.get("types")):
                 continue
             same = "AND s.tenant_id = e.tenant_id" if archive.shape["tenancy"] == "conjoined" else ""
             violations = session.fetch_int(query.format(same=same))

@@ -9,8 +9,8 @@ import json
 import os
 import shutil
 import threading
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import asdict, dataclass, field
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
 from ..backup.storage import clock, store
@@ -21,8 +21,8 @@ from ..host.files.content import replace_file
 from ..host.progress.progress_file import ProgressFile
 from ..postgresql.client import Connection
 from ..postgresql.sql import quote_identifier
+from . import akka, compression, encryption, marten, ranges
 from . import archive as archives
-from . import compression, encryption, marten, ranges
 from .archive import Archive, ArchivePart
 from .database import AS_LINES, EventStoreDatabase
 from .marten import ExportTask
@@ -172,16 +172,51 @@ def serialize_export_options(options: ExportOptions, kind: str) -> dict[str, Any
     }
 
 
+def parse_export_options(request: Mapping[str, Any]) -> tuple[str, ExportOptions]:
+    """Parse module options or a request to holdfast-backup into an archive kind and export options. Raises OperationError."""
+    kind = request.get("kind") or archives.MARTEN
+    common = ExportOptions(
+        name=archives.validate_archive_name(request.get("archive") or ""),
+        schema=request.get("schema") or "events",
+        parallel=int(request.get("parallel") or 0),
+        rate=int(request.get("rate") or 0),
+        level=request.get("level", ExportOptions.level),
+        recipients=encryption.parse_age_recipients(request.get("recipients") or ()),
+    )
+    if kind == archives.AKKA:
+        mapping = request.get("mapping") or "default"
+        schema, snapshot_schema = akka.choose_schema_names(
+            mapping, request.get("schema") or "", request.get("snapshot_schema") or ""
+        )
+        return kind, replace(common, schema=schema, extra={"mapping": mapping, "snapshot_schema": snapshot_schema})
+    if kind != archives.MARTEN:
+        raise OperationError(f"Unknown kind {kind!r}. Choose from {archives.MARTEN}, {archives.AKKA}.")
+    archive_format = request.get("format") or "archive"
+    if archive_format not in archives.ENCODINGS:
+        raise OperationError(f"Unknown format {archive_format!r}. Choose from {', '.join(archives.ENCODINGS)}.")
+    filters = {name: request[name] for name in ("since", "until", "tenants", "types", "archived") if request.get(name)}
+    return kind, replace(
+        common,
+        selection=ranges.parse_event_filter(**filters),
+        format=archive_format,
+        documents=request.get("documents", True),
+        carry=tuple(request.get("carry") or ()),
+    )
+
+
 def _serialize_event_filter(selection: EventFilter) -> dict[str, Any]:
     return {**asdict(selection), "tenants": list(selection.tenants), "types": list(selection.types)}
 
 
-def find_existing_archive(backup_dir: str, options: ExportOptions, kind: str, database: str) -> ExportResult | None:
-    """Return the complete archive with this name, if any. Raises OperationError if it was created with different options."""
-    label = find_archive_label(backup_dir, options.name)
+def find_existing_archive(
+    destination: ArchiveDestination, options: ExportOptions, kind: str, database: str
+) -> ExportResult | None:
+    """Return the complete archive to reuse, if any. Raises OperationError if the name is invalid or was used with different options."""
+    archives.validate_archive_name(options.name)
+    label = "" if destination.always_new else find_archive_label(destination.backup_dir, options.name)
     if not label:
         return None
-    found, path = load_archive(backup_dir, label, deep=False)
+    found, path = load_archive(destination.backup_dir, label, deep=False)
     here = {**serialize_export_options(options, kind), "database": database}
     existing = {**found.source.get("asked", {}), "database": found.source.get("database")}
     if here != existing:
@@ -200,14 +235,8 @@ def export_store(
     database: EventStoreDatabase, destination: ArchiveDestination, options: ExportOptions, *, check: bool = False
 ) -> ExportResult | dict[str, Any]:
     """Export an event store, or return a preview if `check` is set. Raises OperationError."""
-    archives.validate_archive_name(options.name)
-    there = (
-        None
-        if destination.always_new
-        else find_existing_archive(destination.backup_dir, options, archives.MARTEN, database.name)
-    )
-    if there:
-        return there
+    if existing := find_existing_archive(destination, options, archives.MARTEN, database.name):
+        return existing
     with database.use_application_login([options.schema], writes=False) as owner, owner.connect(PROGRAM) as session:
         session.execute("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY")
         layout = read_store_layout(session, options.schema)
@@ -224,31 +253,33 @@ def export_store(
         )
         if check:
             return {"shape": serialize_store_layout(layout), "events": counted, "parts": [task.file for task in tasks]}
-        lanes = marten.select_partitions(layout, options.selection)
+        partitions = {partition.tenant: partition for partition in marten.select_partitions(layout, options.selection)}
         metadata = {
             "kind": archives.MARTEN,
             "shape": serialize_store_layout(layout),
-            "tables": serialize_table_schemas(
-                [layout.events, layout.streams, *layout.auxiliary, *layout.daemon, *layout.documents, *carried], tasks
-            ),
+            "tables": serialize_table_schemas(layout.tables, tasks),
             "sequences": {
-                partition.tenant: session.fetch_int(marten.build_sequence_value_query(layout, partition))
-                for partition in lanes
+                tenant: session.fetch_int(marten.build_sequence_value_query(layout, partition))
+                for tenant, partition in partitions.items()
             },
         }
 
         def is_unchanged(task: ExportTask, rows: int, oldest: int) -> bool:
             if task.role != "events":
                 return False
-            partition = next(item for item in lanes if item.tenant == task.tenant)
-            query = marten.build_range_unchanged_query(layout, partition, options.selection, task, oldest)
-            number, old = session.fetch_rows(query)[0]
-            return int(number) == rows and old
+            where = marten.build_range_conditions(options.selection, task.tenant, task.first, task.last)
+            return has_same_rows(session, layout.qualify_table(partitions[task.tenant].table), where, rows, oldest)
 
         return ArchiveWriter(owner, destination, options, session, metadata, is_unchanged).write(tasks)
 
 
-def serialize_table_schemas(tables: Sequence[Table], tasks: Sequence[ExportTask]) -> dict[str, Any]:
+def has_same_rows(session: Connection, table: str, where: Sequence[str], rows: int, oldest: int) -> bool:
+    """Return whether exactly `rows` rows match, and all of them predate transaction `oldest`."""
+    number, are_older = session.fetch_rows(ranges.build_rows_unchanged_query(table, where, oldest))[0]
+    return int(number) == rows and are_older
+
+
+def serialize_table_schemas(tables: Iterable[Table], tasks: Sequence[ExportTask]) -> dict[str, Any]:
     """Return the column types and primary key of each exported table, for the manifest."""
     taken = {task.table for task in tasks}
     return {
@@ -266,7 +297,7 @@ def _require_tenants_exist(session: Connection, layout: StoreLayout, selection: 
     if layout.partitions == "tenants":
         known = [partition.tenant for partition in layout.event_partitions]
     else:
-        table = layout.qualify_table(layout.streams.name)
+        table = layout.qualified_streams
         known = session.fetch_value(f"SELECT coalesce(json_agg(DISTINCT tenant_id), '[]') FROM {table}")
     absent = [name for name in selection.tenants if name not in known]
     if absent:
@@ -281,9 +312,8 @@ def _plan_sequence_ranges(
     bounds: list[tuple[int, int] | None] = []
     counts = []
     for partition in marten.select_partitions(layout, options.selection):
-        first, last, number = session.fetch_rows(marten.build_seq_id_range_query(layout, partition, options.selection))[
-            0
-        ]
+        query = marten.build_seq_id_range_query(layout, partition, options.selection)
+        first, last, number = session.fetch_rows(query)[0]
         bounds.append(None if first is None else (first, last))
         counts.append(int(number) if number != -1 else int(last or 0) - int(first or 1) + 1)
     size = ranges.choose_events_per_file(sum(counts), options.part, options.parallel)
@@ -295,7 +325,7 @@ class ArchiveWriter:
     """An export in progress.
 
     snapshot_session: the session that holds the snapshot.
-    metadata: the archive's kind, layout, tables and sequences.
+    metadata: the archive's kind, shape, tables and sequences.
     is_unchanged: checks whether a task's rows are unchanged, given the row count and snapshot xmin of an earlier run.
     """
 
@@ -316,40 +346,27 @@ class ArchiveWriter:
         kept = len(done)
         with ProgressFile("Exporting", unit="files", total=len(tasks), first=kept) as note:
             self._write_parts([task for task in tasks if task.file not in done], partial, source, done, note)
-        parts = tuple(
-            ArchivePart(
-                f"{task.file}.{self.options.file_extension}",
-                task.table,
-                task.role,
-                done[task.file]["rows"],
-                task.columns,
-                task.tenant,
-                task.first,
-                task.last,
+        parts, files = [], []
+        for file, task in tasks_by_file.items():
+            entry = done[task.file]
+            parts.append(
+                ArchivePart(
+                    file, task.table, task.role, entry["rows"], task.columns, task.tenant, task.first, task.last
+                )
             )
-            for task in tasks
-        )
-        totals: dict[str, int] = {}
-        for part in parts:
-            totals[part.role] = totals.get(part.role, 0) + part.rows
+            files.append(ManifestFile(file, entry["bytes"], entry["sha256"]))
+        totals = archives.count_rows_by_role(parts)
         archive = Archive(
-            kind=self.metadata["kind"],
+            **self.metadata,
             name=self.options.name,
             encoding=archives.ENCODINGS[self.options.format],
-            shape=self.metadata["shape"],
             selection=_serialize_event_filter(self.options.selection),
             source=source,
-            parts=parts,
-            tables=self.metadata["tables"],
-            sequences=self.metadata["sequences"],
+            parts=tuple(parts),
             totals=totals,
             cut=totals.get("cuts", 0),
         )
-        files = tuple(
-            ManifestFile(part.file, done[task.file]["bytes"], done[task.file]["sha256"])
-            for part, task in zip(parts, tasks, strict=True)
-        )
-        path = write_manifest(self.destination, partial, archive, files)
+        path = write_manifest(self.destination, partial, archive, tuple(files))
         return ExportResult(partial.label, path, archive, sum(file.bytes for file in files), is_new=True, resumed=kept)
 
     def _write_parts(
@@ -422,20 +439,32 @@ def _query_source_metadata(
 
 def _open_partial_archive(backup_dir: str, options: ExportOptions, source: Mapping[str, Any]) -> PartialArchive:
     """Return the partial archive of an interrupted run with the same options, or start a new one."""
+    for path, label in list_named_archives(backup_dir, options.name):
+        if path.endswith(manifests.PARTIAL):
+            if load_resume_state(path).get("asked") == source["asked"]:
+                return PartialArchive(path, label, clock.get_utc_time())
+            shutil.rmtree(path)
+    return create_partial_archive(backup_dir, options.name)
+
+
+def list_named_archives(backup_dir: str, name: str) -> list[tuple[str, str]]:
+    """Return the path and label of each complete or partial archive with this name."""
+    return [
+        (os.path.join(backup_dir, ENGINE, directory), label)
+        for directory in store.list_backup_directories(backup_dir, ENGINE)
+        if (label := directory.removesuffix(manifests.PARTIAL)).partition("-")[2] == name
+    ]
+
+
+def create_partial_archive(backup_dir: str, name: str) -> PartialArchive:
+    """Create the directory of a new archive."""
     now = clock.get_utc_time()
-    for name in store.list_backup_directories(backup_dir, ENGINE):
-        label = name.removesuffix(manifests.PARTIAL)
-        if not manifests.is_partial_backup_name(name) or label.partition("-")[2] != options.name:
-            continue
-        path = os.path.join(backup_dir, ENGINE, name)
-        if _load_resume_state(path).get("asked") == source["asked"]:
-            return PartialArchive(path, label, now)
-        shutil.rmtree(path)
-    label = manifests.generate_backup_label(now, options.name, store.list_backup_directories(backup_dir, ENGINE))
+    label = manifests.generate_backup_label(now, name, store.list_backup_directories(backup_dir, ENGINE))
     return PartialArchive(store.create_partial_backup_dir(backup_dir, ENGINE, label), label, now)
 
 
-def _load_resume_state(partial: str) -> dict[str, Any]:
+def load_resume_state(partial: str) -> dict[str, Any]:
+    """Return the progress that an interrupted run saved, or an empty dict."""
     try:
         with open(os.path.join(partial, STATE_FILE), encoding="utf-8") as file:
             return json.load(file)
@@ -450,7 +479,7 @@ def _keep_valid_parts(
     is_unchanged: Callable[[ExportTask, int, int], bool],
 ) -> dict[str, dict[str, Any]]:
     """Return the files from an interrupted run that are intact and up to date, and delete the rest."""
-    state = _load_resume_state(partial)
+    state = load_resume_state(partial)
     same = all(state.get(name) == source[name] for name in ("asked", "system_identifier", "database"))
     done: dict[str, dict[str, Any]] = {}
     for name in list(store.list_backup_files(partial)):
@@ -496,7 +525,7 @@ def write_manifest(
     )
     text = manifests.serialize_manifest(plain)
     extras = {**plain.extras, **archives.add_checksum(text)}
-    return store.finish_backup(partial.path, Manifest(**{**plain.__dict__, "extras": extras}))
+    return store.finish_backup(partial.path, replace(plain, extras=extras))
 
 
 def serialize_export_result(result: ExportResult) -> dict[str, Any]:

@@ -52,11 +52,8 @@ def finalize_import(target: MartenImportSession, result: MartenImportResult) -> 
                 if part.role == "daemon":
                     session.execute(f"DELETE FROM {layout.qualify_table(part.table)}")
                 target.copy_archive_part(session, part)
-    if target.desired.mode == PRESERVE:
-        for partition in layout.event_partitions:
-            number = result.sequences.get(partition.tenant, 0)
-            if not number:
-                continue
+    for partition in layout.event_partitions:
+        if number := result.sequences.get(partition.tenant, 0):
             session.execute(marten.build_sequence_update(layout, partition, number))
             highest = target.last_seq_ids.get(partition.tenant, 0)
             if highest and target.has_progression_table:
@@ -100,6 +97,6 @@ def _explain_document_mismatch(target: MartenImportSession, result: MartenImport
         return f"the store has already recorded projection progress ({progress})"
     if result.conflicts:
         return "streams were skipped"
-    if session.fetch_int(f"SELECT count(*) FROM {layout.qualify_table(layout.events.name)}") > result.present:
+    if session.fetch_int(f"SELECT count(*) FROM {layout.qualified_events}") > result.present:
         return "the store has events that are not in the archive"
     return ""

@@ -33,10 +33,7 @@ def build_can_skip_fk_query(layout: StoreLayout) -> str:
 
 def build_missing_streams_query(layout: StoreLayout, table: str, condition: str = "true") -> str:
     """Build a query for streams referenced in `table` but missing from the store. `condition` filters the events, aliased as e."""
-    same = " AND ".join(
-        f"s.{key} = e.{name}" for name, key in zip(layout.event_stream_columns, layout.stream_key_columns, strict=True)
-    )
-    existing = f"SELECT 1 FROM {layout.qualify_table(layout.streams.name)} s WHERE {same}"
+    existing = f"SELECT 1 FROM {layout.qualified_streams} s WHERE {layout.build_stream_join('s', 'e')}"
     return f"SELECT e.stream_id FROM {table} e WHERE {condition} AND NOT EXISTS ({existing})"
 
 

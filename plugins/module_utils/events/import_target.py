@@ -1,26 +1,25 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
 """The import target, with checks for compatibility and concurrent activity."""
 
-# pylint cannot follow the relative import of the exceptions' base class.
-# pylint: disable=bad-exception-cause
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
 from ..errors import OperationError
-from ..postgresql.client import Connection, SqlError
+from ..postgresql.client import Connection
 from ..postgresql.sql import quote_identifier, quote_literal
 from . import compression, marten
 from .archive import Archive, ArchivePart
-from .database import EventStoreDatabase
+from .database import LOCK_TIMEOUT, EventStoreDatabase, translate_sql_error
 from .marten_schema import (
     PROGRESSION,
     StoreLayout,
     Table,
     find_incompatibilities,
     find_missing_columns,
+    format_columns,
     select_writable_columns,
 )
 
@@ -101,10 +100,6 @@ class MartenImportSession:
         """Return the archive's row count for a role."""
         return int(self.archive.totals.get(role, 0))
 
-    def get_auxiliary_parts(self, table: str) -> list[ArchivePart]:
-        """Return the parts of an auxiliary table."""
-        return [part for part in self.archive.get_parts("side") if part.table == table]
-
     def copy_archive_part(self, session: Connection, part: ArchivePart, into: str = "") -> None:
         """Copy a part into its target table or a staging table. Raises OperationError if the row count differs from the manifest."""
         if not part.rows:
@@ -113,39 +108,26 @@ class MartenImportSession:
         written = self.columns.get(part.table, part.columns)
         obsolete = [name for name in part.columns if name not in written]
         if not obsolete:
-            self._copy_file(session, part, table)
+            copy_part_file(session, part, table, self.directory, self.desired.identity)
             return
         # COPY cannot skip input columns.
-        listed = ", ".join(map(quote_identifier, written))
+        listed = format_columns(written)
         session.execute(marten.build_staging_table_sql(self.layout, part.table, _WIDER, written))
         session.execute(f"ALTER TABLE {_WIDER} {', '.join(f'ADD {quote_identifier(name)} text' for name in obsolete)}")
-        self._copy_file(session, part, _WIDER)
+        copy_part_file(session, part, _WIDER, self.directory, self.desired.identity)
         session.execute(f"INSERT INTO {table} ({listed}) SELECT {listed} FROM {_WIDER}")
         session.execute(f"DROP TABLE {_WIDER}")
-
-    def _copy_file(self, session: Connection, part: ArchivePart, table: str) -> None:
-        with compression.open_decompressed_file(
-            os.path.join(self.directory, part.file), self.desired.identity
-        ) as descriptor:
-            rows = session.copy_from(f"{table} ({', '.join(map(quote_identifier, part.columns))})", descriptor)
-        if rows != part.rows:
-            raise OperationError(
-                f"{part.file} contains {rows} rows instead of {part.rows}. Use another copy of the archive."
-            )
 
     def lock_tables(self, session: Connection, mode: str, *tables: Table) -> None:
         """Lock tables against writes until the transaction ends. Reads are not blocked. Raises OperationError."""
         session.execute(f"SET LOCAL lock_timeout = '{LOCK_SECONDS}s'")
         listed = ", ".join(self.layout.qualify_table(table.name) for table in tables)
-        try:
+        with translate_sql_error(
+            LOCK_TIMEOUT,
+            f"The import stopped between batches because another transaction held locks on the event tables for over {LOCK_SECONDS} s. "
+            "The data imported so far is consistent. End that transaction, then retry the import.",
+        ):
             session.execute(f"LOCK TABLE {listed} IN {mode} MODE")
-        except SqlError as error:
-            if error.state != "55P03":
-                raise
-            raise OperationError(
-                f"The import stopped between batches because another transaction held locks on the event tables for over {LOCK_SECONDS} s. "
-                "The data imported so far is consistent. End that transaction, then retry the import."
-            ) from error
 
     def find_table(self, name: str) -> Table | None:
         """Return the named projection or daemon table, or None if it does not exist."""
@@ -175,6 +157,22 @@ class MartenImportSession:
         return found
 
 
+def copy_part_file(session: Connection, part: ArchivePart, table: str, directory: str, identity: str) -> None:
+    """Copy a part's file into a table. Raises OperationError if the row count differs from the manifest."""
+    with compression.open_decompressed_file(os.path.join(directory, part.file), identity) as descriptor:
+        rows = session.copy_from(f"{table} ({format_columns(part.columns)})", descriptor)
+    if rows != part.rows:
+        raise OperationError(
+            f"{part.file} contains {rows} rows instead of {part.rows}", "Use another copy of the archive."
+        )
+
+
+def format_first_items(items: Sequence[str]) -> str:
+    """List the first items, followed by the number of the others."""
+    more = f" and {len(items) - MAX_LISTED} more" if len(items) > MAX_LISTED else ""
+    return ", ".join(items[:MAX_LISTED]) + more
+
+
 def select_import_columns(layout: StoreLayout, archive: Archive) -> dict[str, tuple[str, ...]]:
     """Return the columns to write by table. Raises OperationError if the store is incompatible with the archive."""
     found = find_incompatibilities(archive.shape, layout)
@@ -182,17 +180,7 @@ def select_import_columns(layout: StoreLayout, archive: Archive) -> dict[str, tu
         raise OperationError(
             f"Schema {layout.schema} is incompatible with archive {archive.name}: {'; '.join(found)}. Nothing was written."
         )
-    tables = {
-        table.name: table
-        for table in (
-            layout.events,
-            layout.streams,
-            *layout.auxiliary,
-            *layout.daemon,
-            *layout.documents,
-            *layout.other,
-        )
-    }
+    tables = {table.name: table for table in layout.tables}
     columns: dict[str, tuple[str, ...]] = {}
     missing: list[str] = []
     for part in archive.parts:
@@ -216,12 +204,9 @@ def acquire_import_lock(session: Connection, schema: str) -> None:
     """Acquire the schema's import lock for this session. Its two-part key distinguishes it from daemon locks. Raises OperationError."""
     # The backend of a finished or killed import can take a moment to exit.
     session.execute(f"SET lock_timeout = '{IMPORT_LOCK_SECONDS}s'")
-    try:
+    problem = f"Another import into schema {schema} is running. Retry when it has finished."
+    with translate_sql_error(LOCK_TIMEOUT, problem):
         session.execute(f"SELECT pg_advisory_lock(hashtext('holdfast-import'), hashtext({quote_literal(schema)}))")
-    except SqlError as error:
-        if error.state != "55P03":
-            raise
-        raise OperationError(f"Another import into schema {schema} is running. Retry when it has finished.") from error
     session.execute("SET lock_timeout = 0")
 
 
@@ -243,12 +228,12 @@ def require_no_seq_id_overflow(
 
 def require_idle_store(session: Connection, layout: StoreLayout, desired: MartenImportOptions) -> None:
     """Raise OperationError if a daemon or writer is active during an import that preserves sequence numbers."""
-    found = session.fetch_rows(marten.build_active_sessions_query(layout.schema))
-    daemons = [row for row in found if row[0] == "daemon" and int(row[5]) not in desired.accept_locks]
-    writers = [row for row in found if row[0] == "writer"]
     if desired.mode == APPEND:
         # Append mode allocates sequence numbers under a lock, so daemons see no gaps and writers wait for one batch.
         return
+    found = session.fetch_rows(marten.build_active_sessions_query(layout.schema))
+    daemons = [row for row in found if row[0] == "daemon" and int(row[5]) not in desired.accept_locks]
+    writers = [row for row in found if row[0] == "writer"]
     if daemons:
         sessions = "; ".join(
             f"process {row[1]} ({row[2]}, {row[3] or 'no application name'}, since {row[4]}, lock {row[5]})"

@@ -4,16 +4,15 @@
 If the import fails for any reason, the rollback restores them.
 """
 
-# pylint cannot follow the relative import of the exceptions' base class.
-# pylint: disable=bad-exception-cause
 from __future__ import annotations
 
 import contextlib
 from collections.abc import Iterator
 
 from ..errors import OperationError
-from ..postgresql.client import Connection, SqlError
+from ..postgresql.client import Connection
 from ..postgresql.sql import quote_literal
+from .database import PERMISSION_DENIED, translate_sql_error
 from .marten_schema import StoreLayout
 
 
@@ -45,16 +44,13 @@ def drop_and_rebuild_indexes(session: Connection, layout: StoreLayout) -> Iterat
     session.execute("BEGIN")
     session.execute("SET LOCAL lock_timeout = '30s'")
     before = session.fetch_value(_build_ddl_query(layout)) or []
-    try:
+    not_owner = (
+        f"rebuild_keys requires the importing user to own the tables in schema {layout.schema}. "
+        "Nothing was written. Disable rebuild_keys, or set session_role to the table owner."
+    )
+    with translate_sql_error(PERMISSION_DENIED, not_owner):
         for item in reversed(before):
             session.execute(item["undo"])
-    except SqlError as error:
-        if error.state == "42501":
-            raise OperationError(
-                f"rebuild_keys requires the importing user to own the tables in schema {layout.schema}. "
-                "Nothing was written. Disable rebuild_keys, or set session_role to the table owner."
-            ) from error
-        raise
     yield
     session.execute("SET LOCAL maintenance_work_mem = '256MB'")
     for item in before:

@@ -13,7 +13,16 @@ from dataclasses import dataclass
 
 from ..postgresql.sql import quote_identifier, quote_literal
 from . import foreign_keys, ranges
-from .marten_schema import IDENTITY, PROGRESSION, TAG_VERSIONS, EventPartition, StoreLayout, Table
+from .marten_schema import (
+    IDENTITY,
+    PROGRESSION,
+    TAG_VERSIONS,
+    EventPartition,
+    StoreLayout,
+    Table,
+    find_stream_column,
+    format_columns,
+)
 from .ranges import EventFilter, SequenceRange
 
 # In rich append mode, a failed append writes a tombstone event to fill the sequence number it reserved.
@@ -79,27 +88,16 @@ def plan_export_tasks(
     `planned` lists the event ranges, and `extra_tables` those to export in full. `documents` includes document and daemon tables.
     `as_json` selects JSON Lines instead of COPY text.
     """
-    lanes = select_partitions(layout, selection)
+    partitions = select_partitions(layout, selection)
+    listed = _build_select_list(layout.events, "e", as_json)
     found = []
     for number, part in enumerate(planned, 1):
-        partition = lanes[part.partition]
-        where = [
-            f"e.seq_id BETWEEN {part.first} AND {part.last}",
-            *ranges.build_filter_conditions(selection, has_tenants=not partition.tenant),
-        ]
-        body = f"FROM {layout.qualify_table(partition.table)} e WHERE {' AND '.join(where)} ORDER BY e.seq_id"
-        listed = _build_json_object(layout.events, "e") if as_json else layout.events.format_columns("e.")
+        partition = partitions[part.partition]
+        where = " AND ".join(build_range_conditions(selection, partition.tenant, part.first, part.last))
+        query = f"SELECT {listed} FROM {layout.qualify_table(partition.table)} e WHERE {where} ORDER BY e.seq_id"
+        file, table = f"events-{number:06}", layout.events
         found.append(
-            ExportTask(
-                f"events-{number:06}",
-                layout.events.name,
-                "events",
-                f"SELECT {listed} {body}",
-                layout.events.names,
-                partition.tenant,
-                part.first,
-                part.last,
-            )
+            ExportTask(file, table.name, "events", query, table.names, partition.tenant, part.first, part.last)
         )
     within = _build_range_condition(planned)
     streams, cuts = _build_stream_queries(layout, selection, within, as_json)
@@ -119,19 +117,23 @@ def plan_export_tasks(
     return found + [_plan_table_export(layout, table, "other") for table in extra_tables]
 
 
-def _build_json_object(table: Table, alias: str) -> str:
+def build_range_conditions(selection: EventFilter, tenant: str, first: int, last: int) -> list[str]:
+    """Return the conditions for the selected events in a seq_id range of a tenant's partition, or of the whole store."""
+    return [f"e.seq_id BETWEEN {first} AND {last}", *ranges.build_filter_conditions(selection, has_tenants=not tenant)]
+
+
+def _build_select_list(table: Table, alias: str, as_json: bool) -> str:
     pairs = ", ".join(f"{quote_literal(name)}, {alias}.{quote_identifier(name)}" for name in table.names)
-    return f"json_build_object({pairs})"
+    return f"json_build_object({pairs})" if as_json else table.format_columns(f"{alias}.")
+
+
+def _build_where_clause(conditions: Sequence[str]) -> str:
+    return f" WHERE {' AND '.join(conditions)}" if conditions else ""
 
 
 def _plan_table_export(layout: StoreLayout, table: Table, role: str) -> ExportTask:
-    return ExportTask(
-        f"{role}-{table.name}",
-        table.name,
-        role,
-        f"SELECT {table.format_columns()} FROM {layout.qualify_table(table.name)}",
-        table.names,
-    )
+    query = f"SELECT {table.format_columns()} FROM {layout.qualify_table(table.name)}"
+    return ExportTask(f"{role}-{table.name}", table.name, role, query, table.names)
 
 
 def _build_range_condition(planned: Sequence[SequenceRange]) -> list[str]:
@@ -150,7 +152,7 @@ def _build_stream_summary_query(layout: StoreLayout, selection: EventFilter, wit
     where = [*within, *ranges.build_filter_conditions(selection)]
     return (
         f"SELECT {keys}, min(e.version) AS first_version, max(e.version) AS last_version, count(*) AS events, "
-        f"max(e.timestamp) AS last_time FROM {layout.qualify_table(layout.events.name)} e WHERE {' AND '.join(where)} GROUP BY {grouped}"
+        f"max(e.timestamp) AS last_time FROM {layout.qualified_events} e WHERE {' AND '.join(where)} GROUP BY {grouped}"
     )
 
 
@@ -158,11 +160,11 @@ def _build_stream_queries(
     layout: StoreLayout, selection: EventFilter, within: Sequence[str], as_json: bool
 ) -> tuple[str, str]:
     """Build the queries for streams and partial streams. The second is empty if the selection cannot split a stream."""
-    table = layout.qualify_table(layout.streams.name)
+    table = layout.qualified_streams
     if selection.has_complete_streams:
         where = ranges.build_filter_conditions(EventFilter(tenants=selection.tenants), "s")
-        listed = _build_json_object(layout.streams, "s") if as_json else layout.streams.format_columns("s.")
-        return f"SELECT {listed} FROM {table} s" + (f" WHERE {' AND '.join(where)}" if where else ""), ""
+        listed = _build_select_list(layout.streams, "s", as_json)
+        return f"SELECT {listed} FROM {table} s{_build_where_clause(where)}", ""
     same = " AND ".join(
         f"s.{name} IS NOT DISTINCT FROM c.{name}" if name == "is_archived" else f"s.{name} = c.{name}"
         for name in layout.stream_key_columns
@@ -180,10 +182,8 @@ def _build_stream_queries(
     else:
         listed = ", ".join(f"{value} AS {quote_identifier(name)}" for name, value in values.items())
     picked = f"WITH c AS ({_build_stream_summary_query(layout, selection, within)})"
-    inside = " AND ".join(
-        f"x.{name} = c.{key}" for name, key in zip(layout.event_stream_columns, layout.stream_key_columns, strict=True)
-    )
-    before = f"(SELECT count(*) FROM {layout.qualify_table(layout.events.name)} x WHERE {inside} AND x.version <= c.last_version)"
+    inside = layout.build_stream_join("c", "x")
+    before = f"(SELECT count(*) FROM {layout.qualified_events} x WHERE {inside} AND x.version <= c.last_version)"
     keys = ", ".join(f"c.{name}" for name in layout.stream_key_columns)
     # Versions start at 1, so no earlier events are missing if the event count equals the last version. Skip the subquery in that case.
     return (
@@ -197,56 +197,30 @@ def _build_empty_streams_union(layout: StoreLayout, selection: EventFilter, as_j
     if selection.types or selection.archived == "only":
         return ""
     made = [text.replace('"timestamp"', "created") for text in ranges.build_filter_conditions(selection, "s")]
-    inside = " AND ".join(
-        f"x.{name} = s.{key}"
-        for name, key in zip(layout.event_stream_columns, layout.stream_key_columns, strict=True)
-        if name != "is_archived"
-    )
-    none = f"NOT EXISTS (SELECT 1 FROM {layout.qualify_table(layout.events.name)} x WHERE {inside})"
-    listed = _build_json_object(layout.streams, "s") if as_json else layout.streams.format_columns("s.")
+    inside = _build_stream_match(layout, "x.stream_id", "s.id")
+    none = f"NOT EXISTS (SELECT 1 FROM {layout.qualified_events} x WHERE {inside})"
+    listed = _build_select_list(layout.streams, "s", as_json)
     where = " AND ".join(["coalesce(s.version, 0) = 0", none, *made])
-    return f" UNION ALL SELECT {listed} FROM {layout.qualify_table(layout.streams.name)} s WHERE {where}"
+    return f" UNION ALL SELECT {listed} FROM {layout.qualified_streams} s WHERE {where}"
 
 
 def _plan_auxiliary_export(
     layout: StoreLayout, table: Table, selection: EventFilter, within: Sequence[str], is_filtered: bool
 ) -> ExportTask:
-    everything = _plan_table_export(layout, table, "side")
+    has_tenants = "tenant_id" in table.names
     if not is_filtered or table.name == TAG_VERSIONS:
-        where = (
-            ranges.build_filter_conditions(EventFilter(tenants=selection.tenants), "t")
-            if "tenant_id" in table.names
-            else []
-        )
-        query = f"SELECT {table.format_columns('t.')} FROM {layout.qualify_table(table.name)} t" + (
-            f" WHERE {' AND '.join(where)}" if where else ""
-        )
-        return ExportTask(everything.file, table.name, "side", query, table.names)
-    events = layout.qualify_table(layout.events.name)
-    if table in layout.tags:
-        on = ["e.seq_id = t.seq_id"] + ["e.tenant_id = t.tenant_id"] * ("tenant_id" in table.names)
+        where = ranges.build_filter_conditions(EventFilter(tenants=selection.tenants), "t", has_tenants)
     else:
-        stream = (
-            "id"
-            if table.name == IDENTITY
-            else next(name for name in table.names if name in ("stream_id", "stream_key"))
+        key = (
+            "seq_id = t.seq_id"
+            if table in layout.tags
+            else f"stream_id = t.{find_stream_column(table.name, table.names)}"
         )
-        on = [f"e.stream_id = t.{stream}"] + ["e.tenant_id = t.tenant_id"] * ("tenant_id" in table.names)
-    where = [*on, *within, *ranges.build_filter_conditions(selection)]
-    inside = f"EXISTS (SELECT 1 FROM {events} e WHERE {' AND '.join(where)})"
-    query = f"SELECT {table.format_columns('t.')} FROM {layout.qualify_table(table.name)} t WHERE {inside}"
-    return ExportTask(everything.file, table.name, "side", query, table.names)
-
-
-def build_range_unchanged_query(
-    layout: StoreLayout, partition: EventPartition, selection: EventFilter, task: ExportTask, oldest: int
-) -> str:
-    """Build ranges.build_rows_unchanged_query() for an event range."""
-    where = [
-        f"e.seq_id BETWEEN {task.first} AND {task.last}",
-        *ranges.build_filter_conditions(selection, has_tenants=not partition.tenant),
-    ]
-    return ranges.build_rows_unchanged_query(layout.qualify_table(partition.table), where, oldest)
+        tenant = ["e.tenant_id = t.tenant_id"] if has_tenants else []
+        selected = [f"e.{key}", *tenant, *within, *ranges.build_filter_conditions(selection)]
+        where = [f"EXISTS (SELECT 1 FROM {layout.qualified_events} e{_build_where_clause(selected)})"]
+    query = f"SELECT {table.format_columns('t.')} FROM {layout.qualify_table(table.name)} t{_build_where_clause(where)}"
+    return ExportTask(f"side-{table.name}", table.name, "side", query, table.names)
 
 
 # Import
@@ -305,17 +279,15 @@ def build_int32_append_query(schema: str) -> str:
 
 def build_staging_table_sql(layout: StoreLayout, table: str, stage: str, columns: Sequence[str]) -> str:
     """Build SQL that creates a staging table without the target table's constraints."""
-    listed = ", ".join(map(quote_identifier, columns))
+    listed = format_columns(columns)
     return f"CREATE TEMPORARY TABLE {stage} AS SELECT {listed} FROM {layout.qualify_table(table)} WITH NO DATA"
 
 
-def _build_same_stream_condition(layout: StoreLayout, left: str, right: str) -> str:
-    return " AND ".join([f"{left}.{name} = {right}.{name}" for name in [*layout.tenant_key_columns, "stream_id"]])
-
-
-def _build_event_stream_join(layout: StoreLayout, alias: str) -> str:
+def _build_stream_match(layout: StoreLayout, left: str, right: str) -> str:
+    """Build a condition that two columns, such as `e.stream_id` and `s.id`, identify the same stream, archived or not."""
+    one, other = left.partition(".")[0], right.partition(".")[0]
     return " AND ".join(
-        [*(f"{alias}.{name} = e.{name}" for name in layout.tenant_key_columns), f"{alias}.id = e.stream_id"]
+        [*(f"{one}.{name} = {other}.{name}" for name in layout.tenant_key_columns), f"{left} = {right}"]
     )
 
 
@@ -327,14 +299,6 @@ def format_event_key(layout: StoreLayout, alias: str) -> str:
 def format_stream_key(layout: StoreLayout, alias: str) -> str:
     """Return the columns that identify a stream, in the same order as format_event_key()."""
     return ", ".join(f"{alias}.{name}" for name in [*layout.tenant_key_columns, "id"])
-
-
-def build_event_staging_sql(layout: StoreLayout, columns: Sequence[str]) -> list[str]:
-    """Build SQL that creates the event staging table. `place` records archive order, which matches seq_id order."""
-    return [
-        build_staging_table_sql(layout, layout.events.name, NEW_EVENTS, columns),
-        f"ALTER TABLE {NEW_EVENTS} ADD COLUMN place bigint GENERATED ALWAYS AS IDENTITY",
-    ]
 
 
 def build_staging_index_sql(layout: StoreLayout) -> list[str]:
@@ -350,14 +314,14 @@ def build_staging_index_sql(layout: StoreLayout) -> list[str]:
 
 def _build_overlap_filter(layout: StoreLayout) -> str:
     """Build a condition that is true if any staged stream exists in the store. If it is false, no events can overlap."""
-    same = " AND ".join(f"m.{name} = s.{name}" for name in [*layout.tenant_key_columns, "id"])
-    return f"EXISTS (SELECT 1 FROM {STAGED_STREAMS} s JOIN {layout.qualify_table(layout.streams.name)} m ON {same})"
+    same = _build_stream_match(layout, "m.id", "s.id")
+    return f"EXISTS (SELECT 1 FROM {STAGED_STREAMS} s JOIN {layout.qualified_streams} m ON {same})"
 
 
 def build_dedupe_events_sql(layout: StoreLayout, append: bool) -> list[str]:
     """Build SQL that discards staged events already in the store. Append mode renumbers events, so it also discards tombstones."""
-    events = layout.qualify_table(layout.events.name)
-    same = f"{_build_same_stream_condition(layout, 't', 'e')} AND t.version = e.version AND t.id = e.id"
+    events = layout.qualified_events
+    same = f"{_build_stream_match(layout, 't.stream_id', 'e.stream_id')} AND t.version = e.version AND t.id = e.id"
     kept = [f"DELETE FROM {NEW_EVENTS} WHERE type = {quote_literal(TOMBSTONE)}"] if append else []
     noted = [
         f"CREATE TEMPORARY TABLE {KNOWN_EVENTS} AS SELECT {format_event_key(layout, 'e')}, e.seq_id, t.seq_id AS number, t.is_archived "
@@ -375,12 +339,12 @@ def build_new_streams_table_sql(layout: StoreLayout) -> str:
     )
 
 
-def build_conflict_queries(layout: StoreLayout, append: bool, cuts: bool) -> dict[str, str]:
+def build_conflict_queries(layout: StoreLayout, cuts: bool) -> dict[str, str]:
     """Build queries for conflicting streams, keyed by a description of the conflict. Each selects format_event_key()."""
-    events, streams = layout.qualify_table(layout.events.name), layout.qualify_table(layout.streams.name)
+    events, streams = layout.qualified_events, layout.qualified_streams
     columns = format_event_key(layout, "e")
-    same = _build_same_stream_condition(layout, "t", "e")
-    of_stream = _build_event_stream_join(layout, "s")
+    same = _build_stream_match(layout, "t.stream_id", "e.stream_id")
+    of_stream = _build_stream_match(layout, "s.id", "e.stream_id")
     found = {
         "the store has a different event with the same version": (
             f"SELECT DISTINCT {columns} FROM {NEW_EVENTS} e JOIN {events} t ON {same} AND t.version = e.version AND t.id <> e.id "
@@ -398,7 +362,7 @@ def build_conflict_queries(layout: StoreLayout, append: bool, cuts: bool) -> dic
         ),
     }
     if cuts:
-        on = _build_event_stream_join(layout, "c")
+        on = _build_stream_match(layout, "c.id", "e.stream_id")
         found["earlier events are missing from both the archive and the store"] = (
             f"SELECT {columns} FROM {NEW_EVENTS} e JOIN {STAGED_CUTS} c ON {on} "
             "CROSS JOIN LATERAL (SELECT count(*) AS n, min(t.version) AS lowest, max(t.version) AS highest "
@@ -411,23 +375,20 @@ def build_conflict_queries(layout: StoreLayout, append: bool, cuts: bool) -> dic
 
 def build_count_new_streams_sql(layout: StoreLayout) -> str:
     """Build a query that counts the streams to be created for new events."""
-    existing = " AND ".join([f"t.{name} = f.{name}" for name in layout.tenant_key_columns] + ["t.id = f.stream_id"])
-    return (
-        f"SELECT count(*) FROM {NEW_STREAMS} f WHERE NOT EXISTS "
-        f"(SELECT 1 FROM {layout.qualify_table(layout.streams.name)} t WHERE {existing})"
-    )
+    existing = _build_stream_match(layout, "t.id", "f.stream_id")
+    return f"SELECT count(*) FROM {NEW_STREAMS} f WHERE NOT EXISTS (SELECT 1 FROM {layout.qualified_streams} t WHERE {existing})"
 
 
 def build_stage_empty_streams_sql(layout: StoreLayout) -> str:
     """Build SQL that creates a table of the empty staged streams. Run it before discarding any staged events."""
-    same = " AND ".join([f"e.{name} = s.{name}" for name in layout.tenant_key_columns] + ["e.stream_id = s.id"])
+    same = _build_stream_match(layout, "e.stream_id", "s.id")
     none = f"NOT EXISTS (SELECT 1 FROM {NEW_EVENTS} e WHERE {same})"
     return f"CREATE TEMPORARY TABLE {STAGED_EMPTY} AS SELECT s.* FROM {STAGED_STREAMS} s WHERE coalesce(s.version, 0) = 0 AND {none}"
 
 
 def _build_empty_stream_source(layout: StoreLayout) -> str:
-    existing = " AND ".join(f"t.{name} = s.{name}" for name in [*layout.tenant_key_columns, "id"])
-    return f"FROM {STAGED_EMPTY} s WHERE NOT EXISTS (SELECT 1 FROM {layout.qualify_table(layout.streams.name)} t WHERE {existing})"
+    existing = _build_stream_match(layout, "t.id", "s.id")
+    return f"FROM {STAGED_EMPTY} s WHERE NOT EXISTS (SELECT 1 FROM {layout.qualified_streams} t WHERE {existing})"
 
 
 def build_count_empty_streams_sql(layout: StoreLayout) -> str:
@@ -437,25 +398,18 @@ def build_count_empty_streams_sql(layout: StoreLayout) -> str:
 
 def build_empty_stream_inserts(layout: StoreLayout, columns: Mapping[str, Sequence[str]]) -> list[str]:
     """Build SQL that inserts empty streams and their identity rows."""
-    named = columns[layout.streams.name]
-    listed, values = ", ".join(map(quote_identifier, named)), ", ".join(f"s.{quote_identifier(name)}" for name in named)
-    found = []
-    if IDENTITY in columns:
-        names = ", ".join(map(quote_identifier, columns[IDENTITY]))
-        own = ", ".join(f"s.{quote_identifier(name)}" for name in columns[IDENTITY])
-        found.append(
-            f"INSERT INTO {layout.qualify_table(IDENTITY)} ({names}) "
-            f"SELECT {own} {_build_empty_stream_source(layout)} ON CONFLICT DO NOTHING"
-        )
-    found.append(
-        f"INSERT INTO {layout.qualify_table(layout.streams.name)} ({listed}) SELECT {values} {_build_empty_stream_source(layout)}"
-    )
-    return found
+
+    def build_insert(table: str) -> str:
+        values = format_columns(columns[table], "s.")
+        return f"{layout.build_insert(table, columns[table])} SELECT {values} {_build_empty_stream_source(layout)}"
+
+    identities = [f"{build_insert(IDENTITY)} ON CONFLICT DO NOTHING"] if IDENTITY in columns else []
+    return [*identities, build_insert(layout.streams.name)]
 
 
 def build_seq_id_collision_query(layout: StoreLayout) -> str:
     """Build a query for staged sequence numbers that the store already uses for different events."""
-    events = layout.qualify_table(layout.events.name)
+    events = layout.qualified_events
     tenant = " AND t.tenant_id = e.tenant_id" if layout.partitions == "tenants" else ""
     return f"SELECT e.seq_id FROM {NEW_EVENTS} e JOIN {events} t ON t.seq_id = e.seq_id{tenant} AND t.id <> e.id ORDER BY 1 LIMIT 5"
 
@@ -507,13 +461,11 @@ def build_batch_inserts(
     `columns` lists the columns to write by table. `checks_in_bulk` checks stream references in bulk instead of per row. Sequence numbers
     are allocated under a lock that blocks other writers until commit, so a daemon never sees a gap that is filled later.
     """
-    events, streams = layout.qualify_table(layout.events.name), layout.qualify_table(layout.streams.name)
+    events, streams = layout.qualified_events, layout.qualified_streams
     within = f"place BETWEEN {first} AND {last}"
     own = ", ".join(layout.event_stream_columns)
     real = f"FILTER (WHERE type <> {quote_literal(TOMBSTONE)})"
-    of_stream = " AND ".join(
-        f"s.{key} = b.{name}" for name, key in zip(layout.event_stream_columns, layout.stream_key_columns, strict=True)
-    )
+    of_stream = layout.build_stream_join("s", "b")
     named = columns[layout.streams.name]
     # Advance the stream version with each batch, so that it matches the events even if the import is interrupted.
     overrides = {"version": "CASE WHEN b.version IS NULL THEN s.version ELSE least(s.version, b.version) END"}
@@ -522,7 +474,7 @@ def build_batch_inserts(
     numbers = {"seq_id": _build_nextval(layout)} if append else {}
     # The subquery sorts the rows before sequence numbers are allocated.
     written = (
-        f"INSERT INTO {events} ({', '.join(map(quote_identifier, names))}) "
+        f"INSERT INTO {events} ({format_columns(names)}) "
         f"SELECT {', '.join(numbers.get(name, f'f.{quote_identifier(name)}') for name in names)} "
         f"FROM (SELECT * FROM {NEW_EVENTS} WHERE {within} ORDER BY place) f"
     )
@@ -531,7 +483,7 @@ def build_batch_inserts(
         # Collect the latest version and timestamp of each stream in the batch, ignoring tombstones.
         f"CREATE TEMPORARY TABLE {BATCH_STREAMS} ON COMMIT DROP AS SELECT {own}, max(version) {real} AS version, "
         f"max(timestamp) {real} AS moment FROM {NEW_EVENTS} WHERE {within} GROUP BY {own}",
-        f"INSERT INTO {streams} ({', '.join(map(quote_identifier, named))}) SELECT {values} FROM {STAGED_STREAMS} s JOIN {BATCH_STREAMS} b "
+        f"INSERT INTO {streams} ({format_columns(named)}) SELECT {values} FROM {STAGED_STREAMS} s JOIN {BATCH_STREAMS} b "
         f"ON {of_stream} ON CONFLICT ({', '.join(layout.stream_key_columns)}) DO NOTHING",
         *(
             [foreign_keys.build_bulk_fk_check_sql(layout, BATCH_STREAMS), written, foreign_keys.ENABLE_ROW_CHECKS]
@@ -557,7 +509,7 @@ def _build_final_stream_update(layout: StoreLayout, columns: Sequence[str], of_s
     differs = " OR ".join(f"t.{name} IS DISTINCT FROM s.{name}" for name in own)
     same = " AND ".join(f"t.{name} = s.{name}" for name in layout.stream_key_columns)
     return (
-        f"UPDATE {layout.qualify_table(layout.streams.name)} t SET {pairs} FROM {STAGED_STREAMS} s JOIN {BATCH_STREAMS} b ON {of_stream} "
+        f"UPDATE {layout.qualified_streams} t SET {pairs} FROM {STAGED_STREAMS} s JOIN {BATCH_STREAMS} b ON {of_stream} "
         f"WHERE {same} AND t.version = s.version AND ({differs})"
     )
 
@@ -576,17 +528,17 @@ def _build_nextval(layout: StoreLayout) -> str:
 
 def _build_auxiliary_insert(layout: StoreLayout, table: Table, names: Sequence[str], within: str, append: bool) -> str:
     """Build SQL that inserts a batch's auxiliary rows. `within` is a condition on the staged events, aliased as f."""
-    into = f"INSERT INTO {layout.qualify_table(table.name)} ({', '.join(map(quote_identifier, names))})"
+    into = layout.build_insert(table.name, names)
     stage = get_staging_table_name(table.name)
     if table in layout.tags:
         # Look up the new sequence numbers by stream and version, which do not change.
         same = " AND ".join(f"e.{name} = f.{name}" for name in (*layout.event_stream_columns, "version"))
-        written = f" JOIN {layout.qualify_table(layout.events.name)} e ON {same}" if append else ""
+        written = f" JOIN {layout.qualified_events} e ON {same}" if append else ""
         overrides = {"seq_id": "e.seq_id"} if append else {}
         values = ", ".join(overrides.get(name, f"t.{quote_identifier(name)}") for name in names)
         on = " AND ".join(["t.seq_id = f.seq_id", *["t.tenant_id = f.tenant_id"] * ("tenant_id" in names)])
         return f"{into} SELECT {values} FROM {stage} t JOIN {NEW_EVENTS} f ON {on}{written} WHERE {within} ON CONFLICT DO NOTHING"
-    stream = "id" if table.name == IDENTITY else next(name for name in names if name in ("stream_id", "stream_key"))
+    stream = find_stream_column(table.name, names)
     values = ", ".join(f"t.{quote_identifier(name)}" for name in names)
     tenant = ["t.tenant_id = b.tenant_id"] * ("tenant_id" in names and "tenant_id" in layout.event_stream_columns)
     on = " AND ".join([f"t.{stream} = b.stream_id", *tenant])

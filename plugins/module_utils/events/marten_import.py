@@ -39,7 +39,7 @@ def import_archive(
         require_idle_store(session, layout, desired)
         checks_in_bulk = session.fetch_value(foreign_keys.build_can_skip_fk_query(layout))
         target = MartenImportSession(owner, session, layout, archive, directory, desired, columns, checks_in_bulk)
-        events, streams = layout.qualify_table(layout.events.name), layout.qualify_table(layout.streams.name)
+        events, streams = layout.qualified_events, layout.qualified_streams
         empty = session.fetch_value(
             f"SELECT NOT EXISTS (SELECT 1 FROM {events}) AND NOT EXISTS (SELECT 1 FROM {streams})"
         )

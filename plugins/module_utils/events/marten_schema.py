@@ -8,7 +8,7 @@ and mt_events. Tested with Marten 9.58.0 and 9.29.0; 7.40 and 8.37 were checked 
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -66,7 +66,17 @@ class Table:
 
     def format_columns(self, prefix: str = "") -> str:
         """Return an explicit SQL column list, because column order differs in upgraded stores."""
-        return ", ".join(f"{prefix}{quote_identifier(name)}" for name in self.names)
+        return format_columns(self.names, prefix)
+
+
+def format_columns(names: Iterable[str], prefix: str = "") -> str:
+    """Return a list of quoted column names, each after an optional prefix such as `e.`."""
+    return ", ".join(f"{prefix}{quote_identifier(name)}" for name in names)
+
+
+def find_stream_column(table: str, names: Iterable[str]) -> str:
+    """Return the column that references a stream in the identity table or in a table of natural keys."""
+    return "id" if table == IDENTITY else next(name for name in names if name in ("stream_id", "stream_key"))
 
 
 @dataclass(frozen=True)
@@ -131,6 +141,30 @@ class StoreLayout:
         """The tag tables, which are keyed by sequence number."""
         return tuple(table for table in self.auxiliary if table.name.startswith(TAG_PREFIX))
 
+    @property
+    def tables(self) -> tuple[Table, ...]:
+        """All tables."""
+        return (self.events, self.streams, *self.auxiliary, *self.daemon, *self.documents, *self.other)
+
+    @property
+    def qualified_events(self) -> str:
+        """The quoted, schema-qualified name of mt_events."""
+        return self.qualify_table(self.events.name)
+
+    @property
+    def qualified_streams(self) -> str:
+        """The quoted, schema-qualified name of mt_streams."""
+        return self.qualify_table(self.streams.name)
+
+    def build_stream_join(self, streams: str, events: str) -> str:
+        """Build the condition that joins stream rows to event rows, given their aliases."""
+        pairs = zip(self.stream_key_columns, self.event_stream_columns, strict=True)
+        return " AND ".join(f"{streams}.{key} = {events}.{name}" for key, name in pairs)
+
+    def build_insert(self, table: str, columns: Iterable[str]) -> str:
+        """Build the start of an INSERT statement, up to the column list."""
+        return f"INSERT INTO {self.qualify_table(table)} ({format_columns(columns)})"
+
     def qualify_table(self, table: str) -> str:
         """Return the quoted, schema-qualified table name."""
         return f"{quote_identifier(self.schema)}.{quote_identifier(table)}"
@@ -172,19 +206,17 @@ def parse_store_layout(data: Mapping[str, Any], schema: str, tenants: Mapping[st
     missing = [name for name in (EVENTS, STREAMS) if name not in rows]
     if missing:
         raise OperationError(f"Schema {schema} has no {' and no '.join(missing)}, so it is not a Marten event store.")
-    tables = {name: _parse_table(row) for name, row in rows.items() if not row["parent"]}
+    tables = {name: parse_table(row) for name, row in rows.items() if not row["parent"]}
     for name, needed in _REQUIRED_COLUMNS.items():
         lacking = [column for column in needed if column not in tables[name].names]
         if lacking:
             raise OperationError(f"{schema}.{name} has no column {', '.join(lacking)}, so it is not a Marten table.")
     events, streams = tables.pop(EVENTS), tables.pop(STREAMS)
     partitions = _detect_partitioning(schema, rows[EVENTS], rows[STREAMS])
-    lanes = _parse_partitions(schema, partitions, rows, data["sequences"], tenants or {})
-    kinds = {name: _classify_table(name) for name in tables if name != TENANT_PARTITIONS and name not in IGNORED_TABLES}
-    by_kind = {
-        kind: tuple(tables[name] for name in sorted(kinds) if kinds[name] == kind)
-        for kind in ("side", "daemon", "document", "other")
-    }
+    event_partitions = _parse_partitions(schema, partitions, rows, data["sequences"], tenants or {})
+    groups: dict[str, list[Table]] = {"auxiliary": [], "daemon": [], "documents": [], "other": []}
+    for name in sorted(tables.keys() - IGNORED_TABLES - {TENANT_PARTITIONS}):
+        groups[_classify_table(name)].append(tables[name])
     return StoreLayout(
         schema=schema,
         identity=_detect_stream_id_type(schema, events, streams),
@@ -192,29 +224,24 @@ def parse_store_layout(data: Mapping[str, Any], schema: str, tenants: Mapping[st
         partitions=partitions,
         events=events,
         streams=streams,
-        event_partitions=lanes,
-        auxiliary=by_kind["side"],
-        daemon=by_kind["daemon"],
-        documents=by_kind["document"],
-        other=by_kind["other"],
+        event_partitions=event_partitions,
+        **{group: tuple(members) for group, members in groups.items()},
     )
 
 
-def _parse_table(row: Mapping[str, Any]) -> Table:
-    columns = tuple(
-        Column(column["name"], column["type"], column["required"])
-        for column in row["columns"] or []
-        if not column["generated"]
-    )
+def parse_table(row: Mapping[str, Any]) -> Table:
+    """Build a Table from a row of a catalog query, without its generated columns."""
+    stored = (column for column in row["columns"] or [] if not column.get("generated"))
+    columns = tuple(Column(column["name"], column["type"], column["required"]) for column in stored)
     return Table(row["name"], columns, tuple(row["key"] or ()))
 
 
 def _classify_table(name: str) -> str:
     if name in (IDENTITY, TAG_VERSIONS) or name.startswith((TAG_PREFIX, NATURAL_KEY_PREFIX)):
-        return "side"
+        return "auxiliary"
     if name in DAEMON_TABLES:
         return "daemon"
-    return "document" if name.startswith(DOCUMENT_PREFIX) else "other"
+    return "documents" if name.startswith(DOCUMENT_PREFIX) else "other"
 
 
 def _detect_stream_id_type(schema: str, events: Table, streams: Table) -> str:
@@ -253,7 +280,7 @@ def _parse_partitions(
                 "stream partitioning is enabled (marten#3904). Start the application to recreate it, then retry."
             )
         return (EventPartition("", EVENTS, SEQUENCE),)
-    lanes = []
+    event_partitions = []
     for name, row in sorted(rows.items()):
         if row["parent"] != EVENTS:
             continue
@@ -269,8 +296,8 @@ def _parse_partitions(
             raise OperationError(f"Tenant {tenant} has partition {schema}.{name} but no sequence {sequence}.")
         if f"{STREAMS}_{suffix}" not in rows:
             raise OperationError(f"Tenant {tenant} has partition {schema}.{name} but no {STREAMS}_{suffix}.")
-        lanes.append(EventPartition(tenant, name, sequence))
-    return tuple(lanes)
+        event_partitions.append(EventPartition(tenant, name, sequence))
+    return tuple(event_partitions)
 
 
 def _parse_tenant(schema: str, row: Mapping[str, Any]) -> str:

@@ -1,15 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
 """Merge an archive into a live store in batches, so that an interrupted import leaves consistent data."""
 
-# pylint cannot follow the relative import of the exceptions' base class.
-# pylint: disable=bad-exception-cause
 from __future__ import annotations
 
-from ..errors import OperationError
-from ..postgresql.client import SqlError
 from . import finalize, marten, staging
+from .database import UNIQUE_VIOLATION, translate_sql_error
 from .import_target import APPEND, MartenImportResult, MartenImportSession
-from .marten_schema import TAG_VERSIONS
+from .marten_schema import TAG_VERSIONS, find_stream_column
 
 
 def merge_archive_into_store(target: MartenImportSession, check: bool) -> MartenImportResult:
@@ -54,23 +51,25 @@ def _insert_events(target: MartenImportSession, append: bool, positions: range) 
     session, layout = target.session, target.layout
     for table in layout.auxiliary:
         if table.name in target.columns and table.name != TAG_VERSIONS:
-            key = (
-                "seq_id"
-                if table in layout.tags
-                else next(name for name in table.names if name in ("id", "stream_id", "stream_key"))
-            )
+            key = "seq_id" if table in layout.tags else find_stream_column(table.name, table.names)
             session.execute(f"CREATE INDEX ON {marten.get_staging_table_name(table.name)} ({key})")
     _advance_sequences(target, append)
     for first in positions:
         last = first + positions.step - 1
         session.execute("BEGIN")
         target.lock_tables(session, "SHARE ROW EXCLUSIVE", layout.streams, layout.events)
-        for statement in marten.build_batch_inserts(
-            layout, first, last, append, target.columns, checks_in_bulk=target.checks_in_bulk
+        with translate_sql_error(
+            UNIQUE_VIOLATION,
+            f"An application wrote to a stream in archive {target.archive.name} during the import",
+            "The current batch was rolled back, and earlier batches are intact. "
+            "Retry the import, which will either append to the stream or report a conflict.",
         ):
-            _execute_batch_statement(target, statement)
+            for statement in marten.build_batch_inserts(
+                layout, first, last, append, target.columns, checks_in_bulk=target.checks_in_bulk
+            ):
+                session.execute(statement)
         session.execute("COMMIT")
-    if any(table.name == TAG_VERSIONS for table in layout.auxiliary) and TAG_VERSIONS in target.columns:
+    if TAG_VERSIONS in target.columns:
         session.execute(marten.build_tag_version_upsert(layout))
 
 
@@ -86,15 +85,3 @@ def _advance_sequences(target: MartenImportSession, append: bool) -> None:
         highest = max(existing, 0 if append else target.last_seq_ids.get(partition.tenant, 0))
         if highest:
             target.session.execute(marten.build_sequence_update(target.layout, partition, highest))
-
-
-def _execute_batch_statement(target: MartenImportSession, statement: str) -> None:
-    try:
-        target.session.execute(statement)
-    except SqlError as error:
-        if error.state != "23505":
-            raise
-        raise OperationError(
-            f"An application wrote to a stream in archive {target.archive.name} during the import ({error}). The current batch was "
-            "rolled back, and earlier batches are intact. Retry the import, which will either append to the stream or report a conflict."
-        ) from error

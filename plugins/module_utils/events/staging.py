@@ -6,38 +6,34 @@ from __future__ import annotations
 from ..errors import OperationError
 from . import backfill, marten
 from .backfill import TableBackfill
-from .import_target import MAX_LISTED, REFUSE, MartenImportResult, MartenImportSession
+from .import_target import REFUSE, MartenImportResult, MartenImportSession, format_first_items
 from .marten_schema import PROGRESSION, Table
 
 
 def stage_archive(target: MartenImportSession) -> None:
+    """Copy the archive into temporary tables."""
     session, layout = target.session, target.layout
     session.execute("SET temp_buffers = '32MB'")
     session.execute("SET work_mem = '64MB'")
     # The statistics only serve key joins, so a tenth of the default sample is enough and reads far fewer wide rows.
     session.execute("SET default_statistics_target = 10")
-    for statement in marten.build_event_staging_sql(
-        layout, target.columns.get(layout.events.name, layout.events.names)
+    for role, table, stage in (
+        ("events", layout.events, marten.NEW_EVENTS),
+        ("streams", layout.streams, marten.STAGED_STREAMS),
     ):
-        session.execute(statement)
-    session.execute(
-        marten.build_staging_table_sql(
-            layout,
-            layout.streams.name,
-            marten.STAGED_STREAMS,
-            target.columns.get(layout.streams.name, layout.streams.names),
-        )
-    )
-    for part in target.archive.get_parts("events"):
-        target.copy_archive_part(session, part, marten.NEW_EVENTS)
-    for part in target.archive.get_parts("streams"):
-        target.copy_archive_part(session, part, marten.STAGED_STREAMS)
+        columns = target.columns.get(table.name, table.names)
+        session.execute(marten.build_staging_table_sql(layout, table.name, stage, columns))
+        if role == "events":
+            # `place` records archive order, which matches seq_id order.
+            session.execute(f"ALTER TABLE {stage} ADD COLUMN place bigint GENERATED ALWAYS AS IDENTITY")
+        for part in target.archive.get_parts(role):
+            target.copy_archive_part(session, part, stage)
     for part in target.archive.get_parts("cuts"):
         listed = ", ".join(f"s.{name}" for name in layout.stream_key_columns)
         numbers = ", ".join(f"0::bigint AS {name}" for name in marten.CUT_COLUMNS)
         session.execute(
             f"CREATE TEMPORARY TABLE {marten.STAGED_CUTS} AS SELECT {listed}, {numbers} "
-            f"FROM {layout.qualify_table(layout.streams.name)} s WITH NO DATA"
+            f"FROM {layout.qualified_streams} s WITH NO DATA"
         )
         target.copy_archive_part(session, part, marten.STAGED_CUTS)
     for part in target.archive.get_parts("side", "other"):
@@ -54,14 +50,13 @@ def stage_archive(target: MartenImportSession) -> None:
 def skip_or_reject_conflicts(target: MartenImportSession, result: MartenImportResult, append: bool) -> None:
     """Skip conflicting streams or raise OperationError, depending on on_conflict."""
     session, layout = target.session, target.layout
-    for reason, query in marten.build_conflict_queries(layout, append, bool(target.archive.get_parts("cuts"))).items():
+    for reason, query in marten.build_conflict_queries(layout, bool(target.archive.get_parts("cuts"))).items():
         found = [" ".join(map(str, row)) for row in session.fetch_rows(f"SELECT * FROM ({query}) q ORDER BY 1")]
         if not found:
             continue
         if target.desired.on_conflict == REFUSE:
-            more = f" and {len(found) - MAX_LISTED} more" if len(found) > MAX_LISTED else ""
             raise OperationError(
-                f"Archive {target.archive.name} has conflicts: {reason}. Affected streams: {', '.join(found[:MAX_LISTED])}{more}. "
+                f"Archive {target.archive.name} has conflicts: {reason}. Affected streams: {format_first_items(found)}. "
                 "Nothing was written. Set on_conflict=skip to leave these streams unchanged."
             )
         session.execute(marten.build_delete_conflicts_sql(layout, query))

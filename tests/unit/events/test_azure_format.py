@@ -169,8 +169,8 @@ class FakeModule:
 
     def __init__(self, directory: Path) -> None:
         self.params = {
-            "connection_string": "x", "account": None, "endpoint_suffix": "", "table": "t", "container": "c", "snapshots_dir": "",
-            "mapping": "default", "known": {}, "accept_adapters": False, "directory": str(directory), "archive": "azure", "part": 50,
+            "connection_string": "x", "account": None, "table": "t", "container": "c", "snapshots_dir": "",
+            "mapping": "default", "known": {}, "accept_adapters": False, "directory": str(directory), "part": 50,
         }  # fmt: skip
 
 

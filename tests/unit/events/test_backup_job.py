@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import pytest
 import yaml
-from ansible_collections.holdfast.persistence.plugins.module_utils.events import backup_job
+from ansible_collections.holdfast.persistence.plugins.module_utils.events import export
 from support import ROOT
 
 
@@ -27,6 +27,6 @@ def test_every_option_that_the_playbook_sends_is_read(playbook):
     module = "holdfast.persistence._backup_command"
     (sent,) = (task[module]["request"] for task in tasks if module in task)
     request = RecordingRequest(kind=sent["kind"], archive="orders")
-    backup_job.parse_export_options(request)
+    export.parse_export_options(request)
     # These two select the server.
     assert sent.keys() - request.read == {"database", "source"}
