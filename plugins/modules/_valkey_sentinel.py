@@ -32,10 +32,6 @@ options:
       data.
     type: bool
     default: false
-  directory:
-    description: Base directory for Valkey data.
-    type: path
-    default: /var/lib/valkey
 extends_documentation_fragment:
   - holdfast.persistence.valkey
   - holdfast.persistence.valkey.sentinel
@@ -65,7 +61,6 @@ ARGUMENTS: dict[str, Any] = {
     "nodes": {"type": "list", "elements": "str", "required": True},
     "node": {"type": "str", "required": True},
     "new": {"type": "bool", "default": False},
-    "directory": {"type": "path", "default": "/var/lib/valkey"},
     **connection.build_argument_spec(),
     **connection.SENTINEL_ARGUMENTS,
 }
@@ -75,7 +70,7 @@ def run(module: AnsibleModule) -> dict[str, Any]:
     """Write the missing files, and return the result. Raises OperationError, OSError."""
     params, missing = module.params, {}
     node, *nodes = parse_endpoints([params["node"], *params["nodes"]])
-    directory = os.path.join(params["directory"], str(node.port))
+    directory = f"/var/lib/valkey/{node.port}"
     primary = startup_files.parse_monitored_primary(read_text(os.path.join(directory, startup_files.SENTINEL_STATE)))
     if primary is None and not module.check_mode:
         connection.require_client_library()

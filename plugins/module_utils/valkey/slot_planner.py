@@ -75,11 +75,6 @@ class SlotPlan:
     moves: tuple[SlotMove, ...]
     targets: Mapping[str, int]
 
-    @property
-    def moved_slot_count(self) -> int:
-        """Number of slots to migrate."""
-        return sum(move.count for move in self.moves)
-
 
 def plan_rebalance(owned: Mapping[str, Ranges], desired: SlotDistribution) -> SlotPlan:
     """Return the plan that reaches the desired distribution by moving the fewest slots.

@@ -123,7 +123,9 @@ def test_weights_hold_within_one_slot_with_the_fewest_moves(asked: dict[str, int
         assert abs(len(after[index]) - Fraction(SLOT_COUNT * weight, sum(weights.values()))) < 1
     desired = SlotDistribution({f"{index:040x}": weights[f"node{index + 1}"] for index in range(4)})
     before = {f"{index:040x}": slot_ranges.parse_ranges(text) for index, text in enumerate(owned) if text}
-    assert sum(move.count for move in plan.move) == slot_planner.plan_rebalance(before, desired).moved_slot_count
+    assert sum(move.count for move in plan.move) == sum(
+        move.count for move in slot_planner.plan_rebalance(before, desired).moves
+    )
 
 
 def test_open_slots_are_repaired_first() -> None:

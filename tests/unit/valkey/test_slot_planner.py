@@ -78,13 +78,17 @@ def test_weights_hold_within_one_slot_with_the_fewest_moves(
         assert abs(len(after.get(node, ())) - share) < 1
     assert not set().union(*(taken for node, taken in after.items() if node not in requested))
     assert sum(len(taken) for taken in after.values()) == SLOT_COUNT
-    assert plan.moved_slot_count == count_surplus(owned, plan.targets)
-    assert plan.moved_slot_count == count_minimum_moves(owned, requested)
+    assert count_moved_slots(plan) == count_surplus(owned, plan.targets)
+    assert count_moved_slots(plan) == count_minimum_moves(owned, requested)
 
 
 def count_surplus(owned: dict[str, Ranges], targets: Mapping[str, int]) -> int:
     """Return the number of slots that nodes own beyond their targets."""
     return sum(max(0, slot_ranges.count_slots(slots) - targets.get(node, 0)) for node, slots in owned.items())
+
+
+def count_moved_slots(plan: SlotPlan) -> int:
+    return sum(move.count for move in plan.moves)
 
 
 def count_minimum_moves(owned: dict[str, Ranges], requested: dict[str, int]) -> int:
@@ -144,8 +148,8 @@ def test_a_new_cluster_is_contiguous() -> None:
 @pytest.mark.parametrize(("old", "new", "moved"), [(3, 4, 4096), (4, 3, 4096), (7, 5, 4682), (6, 5, 2731)])
 def test_move_counts_match_known_cases(old: int, new: int, moved: int) -> None:
     plan = slot_planner.plan_rebalance(build_even_layout(old), SlotDistribution(dict.fromkeys(NAMES[:new], 1)))
-    assert plan.moved_slot_count == pytest.approx(moved, abs=2)
-    assert plan.moved_slot_count == count_surplus(build_even_layout(old), plan.targets)
+    assert count_moved_slots(plan) == pytest.approx(moved, abs=2)
+    assert count_moved_slots(plan) == count_surplus(build_even_layout(old), plan.targets)
     assert len(plan.moves) <= old + new
 
 
@@ -185,7 +189,7 @@ def test_the_cost_of_a_plan_grows_more_slowly_than_the_square_of_nodes() -> None
         )
         < 10
     )
-    assert slot_planner.plan_rebalance(many[0], SlotDistribution(many[1])).moved_slot_count == count_minimum_moves(
+    assert count_moved_slots(slot_planner.plan_rebalance(many[0], SlotDistribution(many[1]))) == count_minimum_moves(
         *many
     )
 

@@ -343,13 +343,7 @@ def mask_acl_passwords(text: str) -> str:
     return _HASH.sub("#(hash)", text)
 
 
-def parse_acl_users(text: str) -> dict[str, str]:
-    """Return the user definitions in an ACL file, keyed by username."""
-    lines = [line.split(maxsplit=2) for line in text.splitlines() if line.startswith("user ")]
-    return {words[1]: words[2] if len(words) == 3 else "" for words in lines}
-
-
 def list_changed_users(before: str, after: str) -> list[str]:
     """Return the sorted names of the users that differ between two ACL files."""
-    old, new = parse_acl_users(before), parse_acl_users(after)
+    old, new = (dict(re.findall(r"(?m)^user +(\S+) *(.*)$", text)) for text in (before, after))
     return sorted(name for name in {*old, *new} if old.get(name) != new.get(name))

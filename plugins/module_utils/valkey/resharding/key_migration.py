@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
 """Key-by-key slot migration using MIGRATE, which works with every version.
 
-Workers run in parallel on separate connections. Each takes a window of slots from the queue and opens only as many as fit in one
+Workers run in parallel on separate connections. Each takes a chunk of slots from the queue and opens only as many as fit in one
 round of pipelined MIGRATE commands, so that slots stay open only briefly. Rounds are sized to a target duration, because they
 block the source.
 """
@@ -14,6 +14,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from functools import partial
+from itertools import zip_longest
 from threading import Event, Lock, Thread
 from typing import Any, NamedTuple
 
@@ -31,7 +32,7 @@ BATCH_KEYS, BATCH_BYTES = 100, 1024 * 1024
 ROUND_SECONDS = 0.01
 MIGRATE_IDLE_MILLISECONDS = 60_000
 # Number of slots that a worker dequeues at a time.
-WINDOW_SLOTS = 32
+CHUNK_SLOTS = 32
 # Time allowed for clients to discover a node that previously had no slots.
 DISCOVERY_SECONDS = 1.0
 # Number of keys that a worker looks up at a time.
@@ -57,33 +58,27 @@ class KeyBatch(NamedTuple):
 
 
 def split_into_slot_chunks(move: SlotMove) -> list[SlotMove]:
-    """Split a move into windows."""
-    starts = range(move.first, move.last + 1, WINDOW_SLOTS)
-    return [SlotMove(first, min(first + WINDOW_SLOTS - 1, move.last), move.source, move.target) for first in starts]
+    """Split a move into chunks."""
+    starts = range(move.first, move.last + 1, CHUNK_SLOTS)
+    return [SlotMove(first, min(first + CHUNK_SLOTS - 1, move.last), move.source, move.target) for first in starts]
 
 
 def interleave_slot_chunks(moves: Iterable[SlotMove]) -> list[SlotMove]:
-    """Split moves into windows, ordered so that consecutive windows have different sources where possible."""
-    queues: dict[str, deque[SlotMove]] = {}
+    """Split moves into chunks, ordered so that consecutive chunks have different sources where possible."""
+    by_source: dict[str, list[SlotMove]] = {}
     for move in moves:
-        queues.setdefault(move.source, deque()).extend(split_into_slot_chunks(move))
-    windows = []
-    while queues:
-        for source in list(queues):
-            windows.append(queues[source].popleft())
-            if not queues[source]:
-                del queues[source]
-    return windows
+        by_source.setdefault(move.source, []).extend(split_into_slot_chunks(move))
+    return [chunk for turn in zip_longest(*by_source.values()) for chunk in turn if chunk]
 
 
 class KeyMigrationEngine:
-    """A pool of workers that share a window queue, a rate limiter and a latency regulator."""
+    """A pool of workers that share a chunk queue, a rate limiter and a latency regulator."""
 
     def __init__(self, context: MigrationContext, moves: Sequence[SlotMove], budget: float) -> None:
         self.context = context
-        self.windows = deque(interleave_slot_chunks(moves))
+        self.chunks = deque(interleave_slot_chunks(moves))
         self.rate_limiter = RateLimiter(context.keys_per_second)
-        self.regulator = LatencyRegulator(context.max_p99, max(1, min(WORKERS, len(self.windows))), ROUND_SECONDS)
+        self.regulator = LatencyRegulator(context.max_p99, max(1, min(WORKERS, len(self.chunks))), ROUND_SECONDS)
         self.budget = Deadline(budget)
         self._result = MigrationResult(method="keys")
         self._active: list[SlotMove] = []
@@ -93,7 +88,7 @@ class KeyMigrationEngine:
         self._lock = Lock()
 
     def run(self) -> MigrationResult:
-        """Migrate windows until the queue is empty or time runs out, but at least one. Raises the first worker's ValkeyError."""
+        """Migrate chunks until the queue is empty or time runs out, but at least one. Raises the first worker's ValkeyError."""
         probe = Thread(target=self._probe_latency, args=(self._list_endpoints(),), daemon=True)
         if self.context.max_p99 is not None:
             probe.start()
@@ -109,41 +104,41 @@ class KeyMigrationEngine:
             if probe.ident is not None:
                 probe.join()
         return replace(
-            self._result, done=sorted(self._result.done), remaining=list(self.windows), seconds=self.budget.elapsed
+            self._result, done=sorted(self._result.done), remaining=list(self.chunks), seconds=self.budget.elapsed
         )
 
     def _list_endpoints(self) -> list[Endpoint]:
-        members = {member for move in self.windows for member in (move.source, move.target)}
+        members = {member for move in self.chunks for member in (move.source, move.target)}
         return [self.context.members[member].endpoint for member in sorted(members)]
 
     def _run_worker(self, number: int) -> None:
         try:
             with ClientPool(self.context.fleet.options) as fleet:
                 worker = _MigrationWorker(self, fleet)
-                while (window := self._dequeue_slot_chunk(number)) is not None:
-                    worker.migrate_slot_chunk(window)
+                while (chunk := self._dequeue_slot_chunk(number)) is not None:
+                    worker.migrate_slot_chunk(chunk)
                     with self._lock:
-                        self._active.remove(window)
-                        self._result.done.append(window)
-                        self._moved += window.count
+                        self._active.remove(chunk)
+                        self._result.done.append(chunk)
+                        self._moved += chunk.count
                         self.context.report(self._moved, self._total, self._result.keys)
         except BaseException:
             self._stop.set()
             raise
 
     def _dequeue_slot_chunk(self, number: int) -> SlotMove | None:
-        while number >= self.regulator.active_workers and self.windows and not self._stop.wait(QUEUE_PAUSE):
+        while number >= self.regulator.active_workers and self.chunks and not self._stop.wait(QUEUE_PAUSE):
             pass
         while not self._stop.is_set():
             with self._lock:
-                if not self.windows or (self.budget.is_expired and self._has_started):
+                if not self.chunks or (self.budget.is_expired and self._has_started):
                     return None
-                window = next((window for window in self.windows if can_run_concurrently(window, self._active)), None)
-                if window is not None:
-                    self.windows.remove(window)
-                    self._active.append(window)
+                chunk = next((chunk for chunk in self.chunks if can_run_concurrently(chunk, self._active)), None)
+                if chunk is not None:
+                    self.chunks.remove(chunk)
+                    self._active.append(chunk)
                     self._has_started = True
-                    return window
+                    return chunk
             self._stop.wait(QUEUE_PAUSE)
         return None
 
@@ -230,7 +225,7 @@ class _SlotStateWriter:
 
 
 class _MigrationWorker:
-    """A worker that migrates windows over dedicated connections."""
+    """A worker that migrates chunks over dedicated connections."""
 
     def __init__(self, workers: KeyMigrationEngine, fleet: ClientPool) -> None:
         self._workers = workers
@@ -240,7 +235,7 @@ class _MigrationWorker:
         self._size = AdaptivePipelineSize()
 
     def migrate_slot_chunk(self, move: SlotMove) -> None:
-        """Migrate one window in groups of slots whose keys fit in a single round.
+        """Migrate one chunk in groups of slots whose keys fit in a single round.
 
         Requests for an open slot are redirected with ASK. Some clients can only follow ASK to a node they have discovered through
         MOVED, so a new target initially receives one slot at a time, which makes MOVED far more likely than ASK.
