@@ -48,7 +48,7 @@ def export_journal(
         tasks = akka.plan_export_tasks(journal, planned)
         layout = akka.serialize_journal_layout(journal)
         if check:
-            return {"shape": layout, "events": int(number), "parts": [task.file for task in tasks]}
+            return {"layout": layout, "events": int(number), "parts": [task.file for task in tasks]}
         metadata = {
             "kind": archives.AKKA,
             "shape": {**layout, "lost": session.fetch_column(akka.build_snapshot_ahead_query(journal))},

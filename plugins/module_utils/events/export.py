@@ -252,7 +252,7 @@ def export_store(
             as_json=options.format == "jsonl",
         )
         if check:
-            return {"shape": serialize_store_layout(layout), "events": counted, "parts": [task.file for task in tasks]}
+            return {"layout": serialize_store_layout(layout), "events": counted, "parts": [task.file for task in tasks]}
         partitions = {partition.tenant: partition for partition in marten.select_partitions(layout, options.selection)}
         metadata = {
             "kind": archives.MARTEN,

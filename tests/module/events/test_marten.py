@@ -11,7 +11,9 @@ from support.servers.event_stores import STORES
 def test_store_import_is_complete_and_idempotent(server, tmp_path, store):
     server.make("source", store)
     server.make("target", store, rows=False)
-    assert server.export("source", tmp_path)["changed"]
+    preview, exported = server.export("source", tmp_path, check=True), server.export("source", tmp_path)
+    assert exported["changed"]
+    assert preview["layout"] == exported["layout"]
     assert not server.export("source", tmp_path)["changed"]
     before = server.tables("target")
     planned = server.load("target", tmp_path, check=True)
