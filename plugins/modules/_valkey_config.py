@@ -211,7 +211,7 @@ class ValkeyInstance:
             version=server.version,
             live=server.query_settings(self.desired.settings),
             removed=tuple(server.recorded.removed),
-            outdated=server.outdated,
+            is_binary_replaced=server.outdated,
             stale=tuple(stale),
             acl_loaded=server.has_loaded_file(self.desired.settings["aclfile"], acl) and unchanged,
             used_databases=tuple(sorted(parse_keyspace(server.info))),
@@ -243,7 +243,7 @@ class ValkeyInstance:
 
     def _apply_settings(self, server: LiveServer, settings: Mapping[str, str]) -> None:
         """Apply the settings that can be changed at runtime, and read them back to verify."""
-        refused = server.apply_settings(settings)
+        refused = server.apply_mutable_settings(settings)
         for name in refused:
             self.live.pop(name, None)
         self.restart = sorted({*self.restart, *refused})

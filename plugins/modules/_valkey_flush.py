@@ -48,8 +48,8 @@ ARGUMENTS: dict[str, Any] = {
 
 def run(module: AnsibleModule) -> dict[str, Any]:
     """Delete all keys unless in check mode, and return the module result. Raises OperationError, ValkeyError."""
-    with ClientPool(connection.parse_connection_options(module.params)) as fleet:
-        cluster = TargetCluster(parse_endpoints(module.params["nodes"]), fleet)
+    with ClientPool(connection.parse_connection_options(module.params)) as clients:
+        cluster = TargetCluster(parse_endpoints(module.params["nodes"]), clients)
         view = cluster.require_ready_topology()
         keys = sum(server.keys for server in cluster.query_primaries(view).values())
         if keys and not module.check_mode:

@@ -88,11 +88,11 @@ def has_data_files(directory: str) -> bool:
     return any(os.path.exists(os.path.join(directory, name)) for name in DATA)
 
 
-def query_peer_views(fleet: ClientPool, endpoints: list[Endpoint]) -> dict[Endpoint, identity.PeerClusterView]:
+def query_peer_views(clients: ClientPool, endpoints: list[Endpoint]) -> dict[Endpoint, identity.PeerClusterView]:
     """Return the view and epoch of each reachable member. Raises ValkeyError."""
-    unreachable = fleet.connect(endpoints)
+    unreachable = clients.connect(endpoints)
     commands = [("CLUSTER", "NODES"), ("CLUSTER", "INFO")]
-    replies = fleet.run_commands({endpoint: commands for endpoint in endpoints if endpoint not in unreachable})
+    replies = clients.run_commands({endpoint: commands for endpoint in endpoints if endpoint not in unreachable})
     return {
         e: identity.PeerClusterView(e, parse_cluster_nodes(nodes), int(parse_info(info)["cluster_current_epoch"]))
         for e, (nodes, info) in replies.items()
@@ -158,12 +158,12 @@ def rebuild_nodes_files(module: AnsibleModule, reasons: Mapping[int, str]) -> di
     local = {port: Endpoint(address, port) for port in reasons}
     nodes = [resolve_node_endpoint(item) for item in module.params["nodes"]]
     node_ids, plans = {}, {}
-    with ClientPool(connection.parse_connection_options(module.params)) as fleet:
-        unreachable = fleet.connect(local.values())
-        reported = query_peer_views(fleet, [endpoint for endpoint in nodes if endpoint not in local.values()])
+    with ClientPool(connection.parse_connection_options(module.params)) as clients:
+        unreachable = clients.connect(local.values())
+        reported = query_peer_views(clients, [endpoint for endpoint in nodes if endpoint not in local.values()])
         for port, reason in reasons.items():
             if local[port] not in unreachable:
-                node_ids[str(port)] = fleet.get_client(local[port]).run_command("CLUSTER", "MYID")
+                node_ids[str(port)] = clients.get_client(local[port]).run_command("CLUSTER", "MYID")
                 continue
             rebuilt = plan_nodes_file(os.path.join(module.params["data_dir"], str(port)), local[port], reason, reported)
             if rebuilt is not None:
@@ -171,7 +171,7 @@ def rebuild_nodes_files(module: AnsibleModule, reasons: Mapping[int, str]) -> di
         if not module.check_mode:
             for endpoint in local.values():
                 if endpoint not in unreachable:
-                    fleet.get_client(endpoint).run_command("CLUSTER", "SAVECONFIG")
+                    clients.get_client(endpoint).run_command("CLUSTER", "SAVECONFIG")
     for port, text in plans.items():
         if not module.check_mode:
             write_instance_file(os.path.join(module.params["data_dir"], str(port)), FILE, text)

@@ -74,8 +74,8 @@ def run(module: AnsibleModule) -> dict[str, Any]:
     primary = startup_files.parse_monitored_primary(read_text(os.path.join(directory, startup_files.SENTINEL_STATE)))
     if primary is None and not module.check_mode:
         connection.require_client_library()
-        with ClientPool(connection.parse_connection_options(params)) as fleet:
-            primary, epoch = choose_initial_primary(query_sentinel_group(fleet, nodes), new=params["new"])
+        with ClientPool(connection.parse_connection_options(params)) as clients:
+            primary, epoch = choose_initial_primary(query_sentinel_group(clients, nodes), new=params["new"])
         missing[startup_files.SENTINEL_STATE] = startup_files.render_sentinel_state(params["name"], primary, epoch)
     if (
         params["new"]

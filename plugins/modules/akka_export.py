@@ -87,7 +87,7 @@ def main() -> None:
     """Run the module."""
     module = AnsibleModule(
         argument_spec={
-            **arguments.SHARED,
+            **arguments.COMMON_ARGUMENTS,
             **EXPORT_ARGUMENTS,
             "mapping": {"type": "str", "choices": list(akka.MAPPINGS), "default": "default"},
             "schema": {"type": "str", "default": ""},

@@ -142,7 +142,7 @@ from ..module_utils.events.import_target import BATCH
 def run(module: AnsibleModule) -> dict[str, object]:
     """Run the import, or preview it in check mode. Raises OperationError."""
     options = module.params
-    label, archive, path = export.open_archive(options["directory"], options["archive"])
+    label, archive, path = export.find_verified_archive(options["directory"], options["archive"])
     names = ("mapping", "schema", "snapshot_schema", "ordering", "on_conflict", "identity", "batch", "offsets")
     desired = AkkaImportOptions(**{name: options[name] for name in names})
     outcome = akka_import.import_archive(
@@ -155,7 +155,7 @@ def main() -> None:
     """Run the module."""
     module = AnsibleModule(
         argument_spec={
-            **arguments.SHARED,
+            **arguments.COMMON_ARGUMENTS,
             "mapping": {"type": "str", "choices": list(akka.MAPPINGS), "default": "default"},
             "schema": {"type": "str", "default": ""},
             "snapshot_schema": {"type": "str", "default": ""},

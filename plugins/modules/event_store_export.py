@@ -135,7 +135,7 @@ def main() -> None:
     """Run the module."""
     module = AnsibleModule(
         argument_spec={
-            **arguments.SHARED,
+            **arguments.COMMON_ARGUMENTS,
             **EXPORT_ARGUMENTS,
             "schema": {"type": "str", "default": "events"},
             "since": {"type": "str", "default": ""},

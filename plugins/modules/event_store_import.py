@@ -148,7 +148,7 @@ from ..module_utils.events.import_target import APPEND, BATCH, PRESERVE, REFUSE,
 def run(module: AnsibleModule) -> dict[str, object]:
     """Run the import, or preview it in check mode. Raises OperationError."""
     options = module.params
-    label, archive, path = export.open_archive(options["directory"], options["archive"])
+    label, archive, path = export.find_verified_archive(options["directory"], options["archive"])
     names = ("schema", "mode", "on_conflict", "rebuild_keys", "documents", "identity", "batch", "parallel")
     desired = MartenImportOptions(
         **{name: options[name] for name in names}, accept_locks=tuple(options["accept_locks"])
@@ -163,7 +163,7 @@ def main() -> None:
     """Run the module."""
     module = AnsibleModule(
         argument_spec={
-            **arguments.SHARED,
+            **arguments.COMMON_ARGUMENTS,
             "schema": {"type": "str", "default": "events"},
             "mode": {"type": "str", "choices": [PRESERVE, APPEND], "default": PRESERVE},
             "on_conflict": {"type": "str", "choices": [REFUSE, SKIP], "default": REFUSE},

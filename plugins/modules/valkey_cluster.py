@@ -202,7 +202,7 @@ from ..module_utils.valkey.connection import ClientPool
 from ..module_utils.valkey.module_runner import run_module
 from ..module_utils.valkey.node_options import NODE_OPTIONS, parse_declared_node
 from ..module_utils.valkey.resharding import reconciler
-from ..module_utils.valkey.resharding.reconciler import Reconciler
+from ..module_utils.valkey.resharding.reconciler import ClusterReconciler
 
 ARGUMENTS: dict[str, Any] = {
     "nodes": {"type": "list", "elements": "dict", "required": True, "options": NODE_OPTIONS},
@@ -214,9 +214,9 @@ ARGUMENTS: dict[str, Any] = {
 }
 
 
-def connect_all_nodes(fleet: ClientPool, declared: Sequence[DeclaredNode]) -> None:
+def connect_all_nodes(clients: ClientPool, declared: Sequence[DeclaredNode]) -> None:
     """Connect to all nodes. Raises the ValkeyError of the first failed node, listing any other failures in the message."""
-    errors = fleet.connect(node.endpoint for node in declared)
+    errors = clients.connect(node.endpoint for node in declared)
     if not errors:
         return
     names = {node.endpoint: node.name for node in declared}
@@ -254,10 +254,10 @@ def run(module: AnsibleModule) -> dict[str, Any]:
     declared = [parse_declared_node(item) for item in params["nodes"]]
     cluster_planner.validate_declared_nodes(declared)
     options = {name: params[name] for name in ("replicas", "balance", "forget_failed")}
-    with ClientPool(connection.parse_connection_options(params)) as fleet:
-        connect_all_nodes(fleet, declared)
+    with ClientPool(connection.parse_connection_options(params)) as clients:
+        connect_all_nodes(clients, declared)
         endpoints = [node.endpoint for node in declared]
-        loop = Reconciler(params, fleet, endpoints, lambda states: ClusterPlanner(declared, states, **options))
+        loop = ClusterReconciler(params, clients, endpoints, lambda states: ClusterPlanner(declared, states, **options))
         states, _planner, result = loop.run(module.check_mode, [node.endpoint for node in declared if not node.present])
     return {**result, "nodes": build_nodes_result(declared, states), "formed": loop.report.formed}
 

@@ -152,20 +152,20 @@ ARGUMENTS: dict[str, Any] = {
 class FailoverExecutor:
     """Inspect the cluster through one member, perform the failover and verify it on all members."""
 
-    def __init__(self, params: Mapping[str, Any], fleet: ClientPool) -> None:
+    def __init__(self, params: Mapping[str, Any], clients: ClientPool) -> None:
         self.params = params
-        self.fleet = fleet
+        self.clients = clients
         self.seed = Endpoint(resolve_address(params["host"]), params["port"])
 
     def inspect_cluster(self) -> tuple[ClusterView, dict[str, ServerInfo]]:
         """Return the seed node's view and the state of each reachable member. Raises ValkeyError."""
-        view = self.fleet.get_client(self.seed).query_cluster_view()
+        view = self.clients.get_client(self.seed).query_cluster_view()
         servers = {}
         for node in view.members:
             endpoint = self.get_endpoint(view, node.id)
-            if node.is_failed or self.fleet.connect([endpoint]):
+            if node.is_failed or self.clients.connect([endpoint]):
                 continue
-            servers[node.id] = parse_server_info(self.fleet.get_client(endpoint).run_command("INFO"))
+            servers[node.id] = parse_server_info(self.clients.get_client(endpoint).run_command("INFO"))
         return view, servers
 
     def get_endpoint(self, view: ClusterView, node: str) -> Endpoint:
@@ -198,14 +198,14 @@ class FailoverExecutor:
         slots = view.nodes_by_id[decision.primary].slots
         reachable = [self.get_endpoint(view, node) for node in members]
         deadline, next_request = Deadline(self.params["wait_timeout"]), Deadline(0)
-        while late := failover.list_outdated_views(self.fleet.query_cluster_views(reachable), decision, slots):
+        while late := failover.list_outdated_views(self.clients.query_cluster_views(reachable), decision, slots):
             if deadline.is_expired:
                 raise OperationError(
                     f"The failover to {endpoint} did not complete within {self.params['wait_timeout']:.0f} s: {'; '.join(late[:5])}",
                     "Retry the failover. If the problem persists, check the replica's log and cluster bus connectivity between the hosts.",
                 )
-            if next_request.is_expired and not self.fleet.get_client(endpoint).query_cluster_view().myself.is_primary:
-                self.fleet.get_client(endpoint).run_command("CLUSTER", "FAILOVER", *COMMANDS[self.params["mode"]])
+            if next_request.is_expired and not self.clients.get_client(endpoint).query_cluster_view().myself.is_primary:
+                self.clients.get_client(endpoint).run_command("CLUSTER", "FAILOVER", *COMMANDS[self.params["mode"]])
                 next_request = Deadline(RESEND_SECONDS)
             deadline.wait_to_retry(POLL_SECONDS)
         return deadline.elapsed
@@ -234,8 +234,8 @@ def format_expected_roles(view: ClusterView, decision: FailoverPlan) -> str:
 
 def run(module: AnsibleModule) -> dict[str, Any]:
     """Perform the failover and return the module result. Raises OperationError, ValkeyError."""
-    with ClientPool(connection.parse_connection_options(module.params)) as fleet:
-        failover_run = FailoverExecutor(module.params, fleet)
+    with ClientPool(connection.parse_connection_options(module.params)) as clients:
+        failover_run = FailoverExecutor(module.params, clients)
         view, servers = failover_run.inspect_cluster()
         decision = failover_run.plan(view, servers)
         result: dict[str, Any] = {

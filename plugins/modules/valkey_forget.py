@@ -135,20 +135,20 @@ ARGUMENTS: dict[str, Any] = {
 }
 
 
-def query_live_node_ids(fleet: ClientPool, gone: Sequence[Endpoint]) -> dict[Endpoint, str]:
+def query_live_node_ids(clients: ClientPool, gone: Sequence[Endpoint]) -> dict[Endpoint, str]:
     """Return the node IDs at the lost endpoints that still respond. A rebuilt host may run instances with new IDs."""
-    unreachable = fleet.connect(gone)
-    return {e: fleet.get_client(e).run_command("CLUSTER", "MYID") for e in gone if e not in unreachable}
+    unreachable = clients.connect(gone)
+    return {e: clients.get_client(e).run_command("CLUSTER", "MYID") for e in gone if e not in unreachable}
 
 
 def await_forgettable_nodes(
-    fleet: ClientPool, remaining: Sequence[Endpoint], gone: Sequence[Endpoint], seconds: float
+    clients: ClientPool, remaining: Sequence[Endpoint], gone: Sequence[Endpoint], seconds: float
 ) -> tuple[list[ClusterView], dict[str, str]]:
     """Wait until the lost nodes are marked as failed, then return the views and the nodes to forget. Raises OperationError."""
-    alive = query_live_node_ids(fleet, gone)
+    alive = query_live_node_ids(clients, gone)
     deadline = Deadline(seconds)
     while True:
-        seen = list(fleet.query_cluster_views(remaining).values())
+        seen = list(clients.query_cluster_views(remaining).values())
         try:
             return seen, forget.plan_node_removal(seen, gone, alive)
         except OperationError:
@@ -157,14 +157,14 @@ def await_forgettable_nodes(
                 raise
 
 
-def forget_nodes(fleet: ClientPool, remaining: Sequence[Endpoint], ids: Sequence[str], seconds: float) -> None:
+def forget_nodes(clients: ClientPool, remaining: Sequence[Endpoint], ids: Sequence[str], seconds: float) -> None:
     """Run CLUSTER FORGET on every member until none lists the IDs. Raises OperationError, ValkeyError."""
     for _attempt in poll(seconds, POLL_SECONDS):
-        replies = fleet.run_pipelines({e: [("CLUSTER", "FORGET", identity) for identity in ids] for e in remaining})
+        replies = clients.run_pipelines({e: [("CLUSTER", "FORGET", identity) for identity in ids] for e in remaining})
         for reply in (reply for results in replies.values() for reply in results):
             if not (isinstance(reply, ReplyError) and "Unknown node" in reply.problem):
                 raise_on_error(reply)
-        known = {node.id for view in fleet.query_cluster_views(remaining).values() for node in view.nodes}
+        known = {node.id for view in clients.query_cluster_views(remaining).values() for node in view.nodes}
         left = known.intersection(ids)
         if not left:
             return
@@ -177,15 +177,15 @@ def run(module: AnsibleModule) -> dict[str, Any]:
     """Remove the lost nodes and return the module result."""
     remaining = [resolve_node_endpoint(item) for item in module.params["nodes"]]
     gone = [resolve_node_endpoint(item) for item in module.params["failed_nodes"]]
-    with ClientPool(connection.parse_connection_options(module.params)) as fleet:
-        for error in fleet.connect(remaining).values():
+    with ClientPool(connection.parse_connection_options(module.params)) as clients:
+        for error in clients.connect(remaining).values():
             raise error
         seen, planned = await_forgettable_nodes(
-            fleet, remaining, gone, 0.0 if module.check_mode else module.params["wait_timeout"]
+            clients, remaining, gone, 0.0 if module.check_mode else module.params["wait_timeout"]
         )
         before = {node.id: node.endpoint for view in seen for node in view.members}
         if planned and not module.check_mode:
-            forget_nodes(fleet, remaining, list(planned), module.params["wait_timeout"])
+            forget_nodes(clients, remaining, list(planned), module.params["wait_timeout"])
 
     def format_node_lines(left: Mapping[str, str]) -> str:
         return "".join(f"{where} {identity}\n" for identity, where in sorted(left.items(), key=lambda item: item[1]))

@@ -104,7 +104,9 @@ ARGUMENTS: dict[str, Any] = {
 }
 
 
-def connect_reachable_nodes(fleet: ClientPool, items: Sequence[Mapping[str, Any]]) -> tuple[list[Endpoint], list[str]]:
+def connect_reachable_nodes(
+    clients: ClientPool, items: Sequence[Mapping[str, Any]]
+) -> tuple[list[Endpoint], list[str]]:
     """Connect, and return the reachable endpoints and the errors for the rest. Raises OperationError if none is reachable."""
     endpoints, unreachable = [], []
     for item in items:
@@ -112,7 +114,7 @@ def connect_reachable_nodes(fleet: ClientPool, items: Sequence[Mapping[str, Any]
             endpoints.append(resolve_node_endpoint(item))
         except OperationError as error:
             unreachable.append(error.problem)
-    errors = fleet.connect(endpoints)
+    errors = clients.connect(endpoints)
     for failure in errors.values():
         if not isinstance(failure, connection.UnreachableError):
             raise failure
@@ -126,12 +128,12 @@ def connect_reachable_nodes(fleet: ClientPool, items: Sequence[Mapping[str, Any]
     return reachable, unreachable
 
 
-def meet_until_converged(fleet: ClientPool, members: Sequence[Endpoint], seconds: float) -> None:
+def meet_until_converged(clients: ClientPool, members: Sequence[Endpoint], seconds: float) -> None:
     """Repeat CLUSTER MEET from one server until the cluster converges. Raises OperationError, ValkeyError."""
-    convergence = ConvergenceWaiter(fleet)
+    convergence = ConvergenceWaiter(clients)
     deadline, next_request = Deadline(seconds), Deadline(0)
     while True:
-        planned = meet_planner.plan_meet(fleet.query_cluster_views(members))
+        planned = meet_planner.plan_meet(clients.query_cluster_views(members))
         missing = convergence.find_unconverged_nodes(members, set())
         if not planned.others and not missing:
             return
@@ -139,20 +141,20 @@ def meet_until_converged(fleet: ClientPool, members: Sequence[Endpoint], seconds
             raise build_timeout_error(deadline.elapsed, missing)
         if planned.others and next_request.is_expired:
             for other in planned.others:
-                fleet.get_client(planned.seed).run_command("CLUSTER", "MEET", other.address, other.port)
+                clients.get_client(planned.seed).run_command("CLUSTER", "MEET", other.address, other.port)
             next_request = Deadline(RESEND_SECONDS)
         deadline.wait_to_retry(POLL_SECONDS)
 
 
 def run(module: AnsibleModule) -> dict[str, Any]:
     """Reconnect the servers and return the module result."""
-    with ClientPool(connection.parse_connection_options(module.params)) as fleet:
-        reachable, unreachable = connect_reachable_nodes(fleet, module.params["nodes"])
-        seen = fleet.query_cluster_views(reachable)
+    with ClientPool(connection.parse_connection_options(module.params)) as clients:
+        reachable, unreachable = connect_reachable_nodes(clients, module.params["nodes"])
+        seen = clients.query_cluster_views(reachable)
         planned = meet_planner.plan_meet(seen)
         members = [endpoint for endpoint in reachable if endpoint not in planned.non_members]
         if planned.others and not module.check_mode:
-            meet_until_converged(fleet, members, module.params["wait_timeout"])
+            meet_until_converged(clients, members, module.params["wait_timeout"])
     lost = (
         meet_planner.describe_broken_links({endpoint: seen[endpoint] for endpoint in members}) if planned.others else ()
     )

@@ -209,7 +209,7 @@ from ..module_utils.valkey.connection import ClientPool, Endpoint
 from ..module_utils.valkey.module_runner import run_module
 from ..module_utils.valkey.node_options import resolve_address
 from ..module_utils.valkey.resharding import reconciler
-from ..module_utils.valkey.resharding.reconciler import Reconciler
+from ..module_utils.valkey.resharding.reconciler import ClusterReconciler
 from ..module_utils.valkey.slot_assignment import AssignmentPlanner, AssignmentRequest
 
 SLOTS_OF_NODE = {"node": {"type": "str", "required": True}, "slots": {"type": "str", "required": True}}
@@ -268,9 +268,9 @@ def _parse_weights(items: Mapping[str, Any]) -> dict[str, Fraction]:
     return weights
 
 
-def connect_to_members(fleet: ClientPool, entry: Endpoint) -> list[Endpoint]:
+def connect_to_members(clients: ClientPool, entry: Endpoint) -> list[Endpoint]:
     """Connect to all members except failed ones without slots, and return their endpoints. Raises ValkeyError, OperationError."""
-    view = fleet.get_client(entry).query_cluster_view()
+    view = clients.get_client(entry).query_cluster_view()
     if view.is_isolated and not view.myself.slots:
         raise OperationError(
             f"{entry} is not part of a cluster", "Create a cluster with valkey_cluster, or specify a cluster member."
@@ -280,7 +280,7 @@ def connect_to_members(fleet: ClientPool, entry: Endpoint) -> list[Endpoint]:
         for node in view.members
         if node.has_address and (node.slots or not node.is_failed)
     }
-    errors = fleet.connect(endpoints.values())
+    errors = clients.connect(endpoints.values())
     if errors:
         raise next(iter(errors.values()))
     return list(endpoints.values())
@@ -305,9 +305,11 @@ def run(module: AnsibleModule) -> dict[str, Any]:
     params = module.params
     reconciler.validate_migration_limits(params)
     request = parse_assignment_request(params)
-    with ClientPool(connection.parse_connection_options(params)) as fleet:
-        endpoints = connect_to_members(fleet, Endpoint(resolve_address(params["host"]), params["port"]))
-        loop = Reconciler(params, fleet, endpoints, lambda states: AssignmentPlanner(request, states, params["names"]))
+    with ClientPool(connection.parse_connection_options(params)) as clients:
+        endpoints = connect_to_members(clients, Endpoint(resolve_address(params["host"]), params["port"]))
+        loop = ClusterReconciler(
+            params, clients, endpoints, lambda states: AssignmentPlanner(request, states, params["names"])
+        )
         states, planner, result = loop.run(module.check_mode)
     return {**result, "nodes": describe_primaries(states, planner.names)}
 

@@ -99,7 +99,7 @@ from ..module_utils.valkey.module_runner import run_module
 from ..module_utils.valkey.node_options import parse_endpoints
 from ..module_utils.valkey.replication import SentinelGroup, select_switchover_coordinator
 from ..module_utils.valkey.sentinel import query_sentinel_group
-from ..module_utils.valkey.switchover import POLL_SECONDS, Switchover
+from ..module_utils.valkey.switchover import POLL_SECONDS, SentinelSwitchover
 
 ARGUMENTS: dict[str, Any] = {
     "nodes": {"type": "list", "elements": "str", "required": True},
@@ -122,18 +122,18 @@ def run(module: AnsibleModule) -> dict[str, Any]:
         )
 
     def query_group_if_ready() -> SentinelGroup:
-        observed = query_sentinel_group(fleet, nodes)
+        observed = query_sentinel_group(clients, nodes)
         if observed.require_primary() in leaving:
             select_switchover_coordinator(observed, params["max_lag"])
         return observed
 
-    with ClientPool(connection.parse_connection_options(params)) as fleet:
+    with ClientPool(connection.parse_connection_options(params)) as clients:
         group = retry(query_group_if_ready, OperationError, params["wait_timeout"], POLL_SECONDS)
         result = {"changed": group.primary in leaving, "previous": str(group.primary), "promoted": "", "seconds": 0.0}
         if not result["changed"]:
             return result
         if not module.check_mode:
-            switchover = Switchover(fleet, group, parse_endpoints(params["balancers"]))
+            switchover = SentinelSwitchover(clients, group, parse_endpoints(params["balancers"]))
             # An interrupted playbook must not leave the old primary paused alongside the new one.
             for number in (signal.SIGHUP, signal.SIGINT, signal.SIGTERM):
                 signal.signal(number, signal.SIG_IGN)

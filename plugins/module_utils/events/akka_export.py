@@ -11,7 +11,7 @@ from . import archive as archives
 from .akka import JournalLayout
 from .database import EventStoreDatabase
 from .export import (
-    PROGRAM,
+    APPLICATION_NAME,
     ArchiveDestination,
     ArchiveWriter,
     ExportOptions,
@@ -39,7 +39,7 @@ def export_journal(
         return existing
     mapping, schemas = options.extra["mapping"], (options.schema, options.extra["snapshot_schema"])
     schemas = akka.choose_schema_names(mapping, *schemas)
-    with database.use_application_login(schemas, writes=False) as owner, owner.connect(PROGRAM) as session:
+    with database.use_application_login(schemas, writes=False) as owner, owner.connect(APPLICATION_NAME) as session:
         session.execute("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY")
         journal = read_journal_layout(session, mapping, *schemas)
         table = journal.qualified_events
@@ -60,7 +60,7 @@ def export_journal(
             where = [f"e.ordering BETWEEN {task.first} AND {task.last}"]
             return task.role == "journal" and has_same_rows(session, table, where, rows, oldest)
 
-        return ArchiveWriter(owner, destination, options, session, metadata, is_unchanged).write(tasks)
+        return ArchiveWriter(owner, destination, options, session, metadata, is_unchanged).write_archive(tasks)
 
 
 def build_last_ordering_query(journal: JournalLayout) -> str:

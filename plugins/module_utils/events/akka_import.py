@@ -16,10 +16,10 @@ from .akka_export import build_last_ordering_query, read_journal_layout
 from .archive import Archive, ArchivePart
 from .database import LOCK_TIMEOUT, UNIQUE_VIOLATION, EventStoreDatabase, translate_sql_error
 from .import_target import (
+    APPLICATION_NAME,
     BATCH,
     LOCK_SECONDS,
     MAX_LISTED,
-    PROGRAM,
     REFUSE,
     acquire_import_lock,
     copy_part_file,
@@ -86,7 +86,7 @@ def import_archive(
     archives.require_importable_archive(archive, archives.AKKA)
     encryption.require_decryption_key(archive, directory, desired.identity)
     schemas = akka.choose_schema_names(desired.mapping, desired.schema, desired.snapshot_schema)
-    with database.use_application_login(schemas, writes=True) as owner, owner.connect(PROGRAM) as session:
+    with database.use_application_login(schemas, writes=True) as owner, owner.connect(APPLICATION_NAME) as session:
         journal = read_journal_layout(session, desired.mapping, desired.schema, desired.snapshot_schema)
         acquire_import_lock(session, journal.schema)
         _require_compatible_journal(journal, archive)
@@ -151,7 +151,7 @@ class _StagedArchive:
             self.session.execute(f"CREATE TEMPORARY TABLE {akka.STAGED_EVENTS} AS SELECT * FROM {journal} WITH NO DATA")
         self.session.execute(f"ANALYZE {akka.STAGED_EVENTS}")
 
-    def resolve_conflicts(self, result: AkkaImportResult) -> None:
+    def skip_or_reject_conflicts(self, result: AkkaImportResult) -> None:
         for reason, query in akka.build_conflict_queries(self.journal).items():
             found = self.session.fetch_column(f"SELECT * FROM ({query}) q ORDER BY 1")
             if not found:
@@ -185,7 +185,7 @@ class _StagedArchive:
         existing = f"SELECT 1 FROM {self.journal.qualify_table(table.name)} t WHERE {same}"
         return f"SELECT {listed} FROM {_get_staging_table(part)} s WHERE NOT EXISTS ({existing})"
 
-    def number_new_rows(self) -> bool:
+    def assign_row_positions(self) -> bool:
         """Assign positions to the new rows, and return whether any `ordering` value will differ from the archive."""
         # A new table keeps each batch physically contiguous, whereas an UPDATE would scatter the rows.
         query = (
@@ -216,12 +216,12 @@ def _merge_into_journal(staged: _StagedArchive, check: bool) -> AkkaImportResult
         _verify_staged_events(staged)
     session.execute(akka.build_new_events_table_sql(journal))
     result = AkkaImportResult()
-    staged.resolve_conflicts(result)
+    staged.skip_or_reject_conflicts(result)
     result.inserted = session.fetch_int(f"SELECT count(*) FROM {akka.NEW_EVENTS}")
     result.present = session.fetch_int(f"SELECT count(*) FROM {akka.STAGED_EVENTS}") - result.inserted
     result.snapshots = staged.count_missing_rows("snapshots")
     result.metadata = staged.count_missing_rows("metadata")
-    result.moved = staged.number_new_rows()
+    result.moved = staged.assign_row_positions()
     if staged.desired.ordering == akka.KEEP:
         _require_free_ordering_ids(staged)
     if check:
@@ -284,7 +284,7 @@ def _insert_batch(staged: _StagedArchive, first: int) -> None:
             )
         last = first + staged.desired.batch - 1
         session.execute(akka.build_batch_table_sql(journal, staged.desired.ordering, first, last))
-        columns, tag_columns = _get_columns(staged, "journal"), _get_columns(staged, "tags")
+        columns, tag_columns = _get_archived_columns(staged, "journal"), _get_archived_columns(staged, "tags")
         for statement in akka.build_batch_inserts(journal, columns, tag_columns):
             session.execute(statement)
     session.execute("COMMIT")
@@ -296,10 +296,10 @@ def _verify_staged_events(staged: _StagedArchive) -> None:
     session.execute(f"CREATE INDEX ON {akka.STAGED_EVENTS} (persistence_id, {journal.names.number})")
     session.execute(akka_sync.build_dedupe_events_sql(journal))
     if staged.archive.get_parts(akka_sync.CHECKSUMS):
-        _require_empty_result(
-            staged, akka_sync.build_checksum_query(journal), "have archived events that differ from the source"
+        _reject_mismatched_actors(
+            staged, akka_sync.build_checksum_mismatch_query(journal), "have archived events that differ from the source"
         )
-    session.execute(akka_sync.build_delete_staged_sql(journal))
+    session.execute(akka_sync.build_discard_deleted_events_sql(journal))
 
 
 def _apply_source_deletions(staged: _StagedArchive, result: AkkaImportResult) -> None:
@@ -320,10 +320,10 @@ def _apply_source_deletions(staged: _StagedArchive, result: AkkaImportResult) ->
         result.deleted += _count_affected_rows(session, statement)
     for statement in akka_sync.build_placeholder_inserts(journal, newest):
         result.metadata += _count_affected_rows(session, statement)
-    _require_empty_result(
+    _reject_mismatched_actors(
         staged, akka_sync.build_event_mismatch_query(journal), "have journal events that differ from the source"
     )
-    _require_empty_result(
+    _reject_mismatched_actors(
         staged,
         akka_sync.build_count_mismatch_query(journal),
         "have different event counts in the source and the target",
@@ -335,7 +335,7 @@ def _count_affected_rows(session: Connection, statement: str) -> int:
     return session.fetch_int(f"WITH touched AS ({statement} RETURNING 1) SELECT count(*) FROM touched")
 
 
-def _require_empty_result(staged: _StagedArchive, query: str, problem: str) -> None:
+def _reject_mismatched_actors(staged: _StagedArchive, query: str, problem: str) -> None:
     found = staged.session.fetch_column(query)
     if found:
         raise OperationError(
@@ -354,7 +354,7 @@ def _insert_missing_rows(staged: _StagedArchive, role: str) -> None:
         )
 
 
-def _get_columns(staged: _StagedArchive, role: str) -> Sequence[str]:
+def _get_archived_columns(staged: _StagedArchive, role: str) -> Sequence[str]:
     return next((part.columns for part in staged.archive.get_parts(role)), ())
 
 

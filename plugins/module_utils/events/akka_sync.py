@@ -20,7 +20,7 @@ TABLES = {
 }
 
 
-def build_last_seq_nr_query(journal: JournalLayout) -> str:
+def build_actor_progress_query(journal: JournalLayout) -> str:
     """Build a query that returns each actor's last sequence number and its snapshot times by sequence number, as JSON."""
     names = journal.names
     events = (
@@ -60,7 +60,7 @@ def build_dedupe_events_sql(journal: JournalLayout) -> str:
     )
 
 
-def build_checksum_query(journal: JournalLayout) -> str:
+def build_checksum_mismatch_query(journal: JournalLayout) -> str:
     """Build a query for actors whose staged events do not match the recorded count and SHA-256."""
     names = journal.names
     digest = f"encode(sha256(string_agg(sha256(e.{names.payload}), ''::bytea ORDER BY e.{names.number})), 'hex')"
@@ -71,7 +71,7 @@ def build_checksum_query(journal: JournalLayout) -> str:
     )
 
 
-def build_delete_staged_sql(journal: JournalLayout) -> str:
+def build_discard_deleted_events_sql(journal: JournalLayout) -> str:
     """Build SQL that discards staged events that have since been deleted from the source."""
     return (
         f"DELETE FROM {STAGED_EVENTS} e USING stage_{ACTORS} a "

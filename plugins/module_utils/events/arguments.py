@@ -12,7 +12,7 @@ from ..errors import OperationError
 from ..postgresql.client import SqlClient, build_tls_parameters
 from .database import EventStoreDatabase
 
-SHARED: dict[str, dict[str, Any]] = {
+COMMON_ARGUMENTS: dict[str, dict[str, Any]] = {
     "login_host": {"type": "str", "default": "/var/run/postgresql"},
     "login_port": {"type": "int", "default": 5432},
     "login_user": {"type": "str", "default": "postgres"},

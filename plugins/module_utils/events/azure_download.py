@@ -26,7 +26,7 @@ from . import akka, akka_sync, azure_format, compression, export
 from . import archive as archives
 from .archive import Archive, ArchivePart
 from .azure_account import PAGE_SIZE, AccountSettings, JournalRow, StorageAccount
-from .azure_format import ChecksumAccumulator, Event, EventChecksum, PartitionQuery, SnapshotBlob, TableSummary
+from .azure_format import ChecksumAccumulator, EventChecksum, JournalEvent, PartitionQuery, SnapshotBlob, TableSummary
 from .export import STATE_FILE, ArchiveDestination, PartialArchive
 
 PART_EVENTS = 50_000
@@ -109,7 +109,7 @@ class _ArchiveWriter:
                 ]
         return found
 
-    def begin_writing(self) -> None:
+    def reopen_as_partial(self) -> None:
         """Mark the archive as partial and delete any incomplete files."""
         if not manifests.is_partial_backup_name(os.path.basename(self.path)):
             os.rename(self.path, self.path + manifests.PARTIAL)
@@ -144,7 +144,7 @@ class _ArchiveWriter:
         }
         replace_file(os.path.join(self.path, STATE_FILE), json.dumps(state), mode=0o600)
 
-    def finalize(self, newest: int) -> None:
+    def write_manifest(self, newest: int) -> None:
         """Finalize the archive. `newest` is the time of the latest event or snapshot in Azure, in ticks."""
         schema, snapshot_schema = akka.choose_schema_names(self.options.mapping)
         archive = Archive(
@@ -229,7 +229,7 @@ def _open_archive(directory: str, options: DownloadOptions) -> _ArchiveWriter:
     if writer is None:
         partial = export.create_partial_archive(directory, options.name)
         writer = _ArchiveWriter(options, partial.path, partial.label)
-    writer.begin_writing()
+    writer.reopen_as_partial()
     return writer
 
 
@@ -270,7 +270,7 @@ def download_journal(
     else:
         rows = account.read_rows(azure_format.build_key_range_filters())
     names = _PersistenceIdMap(imported, blobs, checksums)
-    _EventConverter(options, summary, reached, names).write(writer, rows)
+    _EventConverter(options, summary, reached, names).write_event_parts(writer, rows)
     blobs = _download_snapshots(account, writer, blobs, imported)
     actors = (
         azure_format.encode_copy_row([names[key], one.first, one.last, one.events, one.highest])
@@ -279,7 +279,7 @@ def download_journal(
     kept = (azure_format.encode_copy_row([blob.persistence_id, blob.number, blob.ticks]) for blob in blobs)
     writer.write_sync_part(akka_sync.ACTORS, actors)
     writer.write_sync_part(akka_sync.RETAINED, kept)
-    writer.finalize(max([summary.newest, *(blob.ticks for blob in blobs)]))
+    writer.write_manifest(max([summary.newest, *(blob.ticks for blob in blobs)]))
     return {
         "label": writer.label,
         "path": writer.path,
@@ -312,9 +312,9 @@ def _read_rows(account: StorageAccount, reads: Sequence[PartitionQuery]) -> Iter
     with ThreadPoolExecutor(REQUESTS) as pool:
         for is_small, group in itertools.groupby(reads, lambda one: one.events <= PAGE_SIZE):
             if not is_small:
-                yield from account.read_rows(one.filter for one in group)
+                yield from account.read_rows(one.odata_filter for one in group)
             while batch := list(itertools.islice(group, REQUESTS)):
-                for rows in pool.map(lambda one: list(account.read_rows([one.filter])), batch):
+                for rows in pool.map(lambda one: list(account.read_rows([one.odata_filter])), batch):
                     yield from rows
 
 
@@ -360,7 +360,7 @@ class _EventConverter:
     reached: Mapping[str, int]
     names: _PersistenceIdMap
 
-    def write(self, writer: _ArchiveWriter, rows: Iterator[JournalRow]) -> None:
+    def write_event_parts(self, writer: _ArchiveWriter, rows: Iterator[JournalRow]) -> None:
         """Write the journal, tag and checksum files for each part."""
         mapping = self.options.mapping
         events = self._decode_new_events(rows)
@@ -376,7 +376,7 @@ class _EventConverter:
             writer.write_sync_part(akka_sync.CHECKSUMS, checksums)
             writer.save_progress()
 
-    def _decode_new_events(self, rows: Iterator[JournalRow]) -> Iterator[tuple[Event, JournalRow]]:
+    def _decode_new_events(self, rows: Iterator[JournalRow]) -> Iterator[tuple[JournalEvent, JournalRow]]:
         for row in rows:
             self.summary.add_row(row.partition, row.key, row.highest, row.ticks, row.tags)
             number = azure_format.parse_sequence_number(row.key)
@@ -400,13 +400,13 @@ class _EventConverter:
 
     def _encode_events(
         self,
-        events: Iterable[tuple[Event, JournalRow]],
+        events: Iterable[tuple[JournalEvent, JournalRow]],
         before: int,
         accumulator: ChecksumAccumulator,
         tags: list[bytes],
     ) -> Iterator[bytes]:
         for position, (event, row) in enumerate(events, before + 1):
-            accumulator.add(event)
+            accumulator.add_event(event)
             event_tags = azure_format.parse_tags(row.tags)
             ticks = row.ticks or event.ticks
             head = (position, ticks, False, event.persistence_id, event.number, event.content.data)

@@ -47,7 +47,7 @@ def parse_sequence_number(row_key: str) -> int:
     return int(row_key) if _NUMBER.match(row_key) else 0
 
 
-class Payload(NamedTuple):
+class SerializedPayload(NamedTuple):
     """A serialized application payload with its serializer ID and manifest."""
 
     data: bytes
@@ -55,12 +55,12 @@ class Payload(NamedTuple):
     manifest: str
 
 
-class Event(NamedTuple):
+class JournalEvent(NamedTuple):
     """A decoded event. `adapter` is the event adapter manifest, `writer` the actor incarnation ID, and `ticks` the timestamp."""
 
     persistence_id: str
     number: int
-    content: Payload
+    content: SerializedPayload
     adapter: str = ""
     writer: str = ""
     ticks: int = 0
@@ -109,19 +109,21 @@ def _get_int_field(fields: Mapping[int, int | bytes], number: int) -> int:
     return signed - (1 << 64) if signed >> 63 else signed
 
 
-def decode_payload(payload: bytes) -> Payload:
+def decode_payload(payload: bytes) -> SerializedPayload:
     """Decode a PersistentPayload, which is also the format of snapshot blobs. Raises OperationError."""
     fields = _decode_protobuf_fields(payload)
-    return Payload(_get_bytes_field(fields, 2), _get_int_field(fields, 1), _get_bytes_field(fields, 3).decode())
+    return SerializedPayload(
+        _get_bytes_field(fields, 2), _get_int_field(fields, 1), _get_bytes_field(fields, 3).decode()
+    )
 
 
-def decode_event(envelope: bytes) -> Event:
+def decode_event(envelope: bytes) -> JournalEvent:
     """Decode a PersistentMessage. Raises OperationError."""
     fields = _decode_protobuf_fields(envelope)
     if 1 not in fields or 3 not in fields:
         raise OperationError("the payload is not an Akka.Persistence envelope (missing content or persistence ID)")
     stamp = fields.get(14, 0)
-    return Event(
+    return JournalEvent(
         persistence_id=_get_bytes_field(fields, 3).decode(),
         number=_get_int_field(fields, 2),
         content=decode_payload(_get_bytes_field(fields, 1)),
@@ -261,7 +263,7 @@ class PartitionQuery:
     events: int = field(default=0, compare=False)
 
     @property
-    def filter(self) -> str:
+    def odata_filter(self) -> str:
         """The Azure Table query filter for this read."""
         if self.first == self.last:
             return (
@@ -319,7 +321,7 @@ class ChecksumAccumulator:
     def __init__(self) -> None:
         self._events: list[tuple[str, int, bytes]] = []
 
-    def add(self, event: Event) -> None:
+    def add_event(self, event: JournalEvent) -> None:
         """Add an event to its actor's checksum."""
         self._events.append((event.persistence_id, event.number, hashlib.sha256(event.content.data).digest()))
 

@@ -90,7 +90,7 @@ def plan_unknown_table_backfill(layout: StoreLayout, table: Table, names: Sequen
 
 
 def build_conflict_queries(layout: StoreLayout, table: Table, names: Sequence[str], append: bool) -> dict[str, str]:
-    """Build queries for conflicting rows in a `carry` table, keyed by a description of the conflict."""
+    """Build queries for conflicting rows in an extra table, keyed by a description of the conflict."""
     missing = plan_unknown_table_backfill(layout, table, names).query
     found = {}
     if append and "seq_id" in names:

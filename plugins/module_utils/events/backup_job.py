@@ -76,8 +76,10 @@ def read_actor_progress(context: BackupContext, desired: Mapping[str, Any]) -> d
     """Return each actor's last sequence number and snapshot times from the primary's journal. Raises OperationError."""
     leader = _await_leader(context)
     chosen = (desired.get("mapping") or "default", desired.get("schema") or "", desired.get("snapshot_schema") or "")
-    with _build_store_database(context, leader, desired["database"]).connect(import_target.PROGRAM) as session:
-        return session.fetch_value(akka_sync.build_last_seq_nr_query(akka_export.read_journal_layout(session, *chosen)))
+    with _build_store_database(context, leader, desired["database"]).connect(import_target.APPLICATION_NAME) as session:
+        return session.fetch_value(
+            akka_sync.build_actor_progress_query(akka_export.read_journal_layout(session, *chosen))
+        )
 
 
 def _await_leader(context: BackupContext) -> PatroniMember:
@@ -105,7 +107,7 @@ def import_archive(context: BackupContext, desired: Mapping[str, Any], *, check:
         raise OperationError("The database option is required.")
     leader = _await_leader(context)
     backup_dir = desired.get("directory") or context.backup_dir
-    label, archive, directory = export.open_archive(backup_dir, desired.get("archive") or "")
+    label, archive, directory = export.find_verified_archive(backup_dir, desired.get("archive") or "")
     password = desired.get("password") or ""
     database = _build_store_database(context, leader, desired["database"], password)
     result: akka_import.AkkaImportResult | import_target.MartenImportResult

@@ -10,7 +10,7 @@ from ..postgresql.client import Connection
 from . import finalize, foreign_keys, indexes
 from .archive import ArchivePart
 from .database import UNIQUE_VIOLATION, translate_sql_error
-from .import_target import PROGRAM, MartenImportResult, MartenImportSession
+from .import_target import APPLICATION_NAME, MartenImportResult, MartenImportSession
 from .marten_schema import IDENTITY, PROGRESSION
 from .workers import run_workers
 
@@ -24,7 +24,9 @@ def load_into_empty_store(target: MartenImportSession, check: bool) -> MartenImp
             "Import the preceding archive first, or export complete streams."
         )
     _reject_projection_progress(target)
-    result = MartenImportResult(inserted=target.count_rows("events"), streams=target.count_rows("streams"))
+    result = MartenImportResult(
+        inserted=target.count_archived_rows("events"), streams=target.count_archived_rows("streams")
+    )
     result.documents = finalize.decide_document_import(target, result)
     if check:
         result.sequences = finalize.compute_sequence_values(target)
@@ -43,7 +45,7 @@ def load_into_empty_store(target: MartenImportSession, check: bool) -> MartenImp
 
 def _reject_projection_progress(target: MartenImportSession) -> None:
     """Raise OperationError if the empty store has recorded projection progress."""
-    if progress := target.describe_projections():
+    if progress := target.describe_projection_progress():
         raise OperationError(
             f"Schema {target.layout.schema} has no events but has recorded projection progress ({progress}), "
             f"so the projections would skip imported events. Nothing was written. "
@@ -88,7 +90,7 @@ def _copy_parts_in_parallel(target: MartenImportSession, parts: Sequence[Archive
     """Copy parts in parallel, with one transaction per part."""
 
     def copy_parts(assigned: Iterator[ArchivePart]) -> None:
-        with target.database.connect(PROGRAM) as session:
+        with target.database.connect(APPLICATION_NAME) as session:
             for part in assigned:
                 session.execute("BEGIN")
                 _copy_events(target, session, part)

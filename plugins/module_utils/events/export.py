@@ -40,7 +40,7 @@ from .workers import run_workers
 
 ENGINE = archives.ENGINE
 STATE_FILE = "state.json"
-PROGRAM = "holdfast-export"
+APPLICATION_NAME = "holdfast-export"
 
 
 @dataclass(frozen=True)
@@ -50,7 +50,7 @@ class ExportOptions:
     name: archive name.
     format: `archive` or `jsonl`.
     documents: whether a full export includes projection and daemon tables.
-    carry: unrecognized tables to export in full.
+    extra_tables: unrecognized tables to export in full.
     parallel: number of workers, or 0 to use choose_worker_count().
     rate: write limit in bytes per second, or 0 for no limit.
     level: zstd compression level.
@@ -64,7 +64,7 @@ class ExportOptions:
     selection: EventFilter = field(default_factory=EventFilter)
     format: str = "archive"
     documents: bool = True
-    carry: tuple[str, ...] = ()
+    extra_tables: tuple[str, ...] = ()
     parallel: int = 0
     rate: int = 0
     # Events are full of random IDs, so level 1 compresses them better than level 3, in half the time (docs/benchmarks/events.md).
@@ -151,7 +151,7 @@ def load_archive(backup_dir: str, label: str, deep: bool = True) -> tuple[Archiv
         return archives.parse_archive(found.manifest, file.read()), found.path
 
 
-def open_archive(backup_dir: str, name: str) -> tuple[str, Archive, str]:
+def find_verified_archive(backup_dir: str, name: str) -> tuple[str, Archive, str]:
     """Find and verify an archive by name or label. Return its label, contents and directory. Raises OperationError."""
     with translate_os_errors(f"archive {name}"):
         label = require_archive_label(backup_dir, name)
@@ -166,7 +166,7 @@ def serialize_export_options(options: ExportOptions, kind: str) -> dict[str, Any
         "encoding": archives.ENCODINGS[options.format],
         "selection": _serialize_event_filter(options.selection),
         "documents": options.documents,
-        "carry": list(options.carry),
+        "carry": list(options.extra_tables),
         **({"recipients": list(options.recipients)} if options.recipients else {}),
         **options.extra,
     }
@@ -200,7 +200,7 @@ def parse_export_options(request: Mapping[str, Any]) -> tuple[str, ExportOptions
         selection=ranges.parse_event_filter(**filters),
         format=archive_format,
         documents=request.get("documents", True),
-        carry=tuple(request.get("carry") or ()),
+        extra_tables=tuple(request.get("carry") or ()),
     )
 
 
@@ -237,10 +237,13 @@ def export_store(
     """Export an event store, or return a preview if `check` is set. Raises OperationError."""
     if existing := find_existing_archive(destination, options, archives.MARTEN, database.name):
         return existing
-    with database.use_application_login([options.schema], writes=False) as owner, owner.connect(PROGRAM) as session:
+    with (
+        database.use_application_login([options.schema], writes=False) as owner,
+        owner.connect(APPLICATION_NAME) as session,
+    ):
         session.execute("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY")
         layout = read_store_layout(session, options.schema)
-        carried = require_known_tables(layout, options.carry)
+        carried = require_known_tables(layout, options.extra_tables)
         _require_tenants_exist(session, layout, options.selection)
         planned, counted = _plan_sequence_ranges(session, layout, options)
         tasks = marten.plan_export_tasks(
@@ -270,7 +273,7 @@ def export_store(
             where = marten.build_range_conditions(options.selection, task.tenant, task.first, task.last)
             return has_same_rows(session, layout.qualify_table(partitions[task.tenant].table), where, rows, oldest)
 
-        return ArchiveWriter(owner, destination, options, session, metadata, is_unchanged).write(tasks)
+        return ArchiveWriter(owner, destination, options, session, metadata, is_unchanged).write_archive(tasks)
 
 
 def has_same_rows(session: Connection, table: str, where: Sequence[str], rows: int, oldest: int) -> bool:
@@ -336,13 +339,13 @@ class ArchiveWriter:
     metadata: Mapping[str, Any]
     is_unchanged: Callable[[ExportTask, int, int], bool]
 
-    def write(self, tasks: Sequence[ExportTask]) -> ExportResult:
+    def write_archive(self, tasks: Sequence[ExportTask]) -> ExportResult:
         """Write the data files and then the manifest, resuming an interrupted run with the same options. Raises OperationError."""
         encryption.require_valid_recipients(self.options.recipients)
         source = _query_source_metadata(self.snapshot_session, self.database, self.options, self.metadata["kind"])
         partial = _open_partial_archive(self.destination.backup_dir, self.options, source)
         tasks_by_file = {f"{task.file}.{self.options.file_extension}": task for task in tasks}
-        done = _keep_valid_parts(partial.path, source, tasks_by_file, self.is_unchanged)
+        done = _delete_outdated_parts(partial.path, source, tasks_by_file, self.is_unchanged)
         kept = len(done)
         with ProgressFile("Exporting", unit="files", total=len(tasks), first=kept) as note:
             self._write_parts([task for task in tasks if task.file not in done], partial, source, done, note)
@@ -386,7 +389,7 @@ class ArchiveWriter:
 
         def write_assigned(assigned: Iterator[ExportTask]) -> None:
             copy_options = AS_LINES if self.options.format == "jsonl" else ""
-            with self.database.open_copy_session(snapshot, PROGRAM, copy_options) as copy:
+            with self.database.open_copy_session(snapshot, APPLICATION_NAME, copy_options) as copy:
                 for task in assigned:
                     entry = {**self._write_part(copy, task, partial.path, workers), "oldest": oldest}
                     with lock:
@@ -472,7 +475,7 @@ def load_resume_state(partial: str) -> dict[str, Any]:
         return {}
 
 
-def _keep_valid_parts(
+def _delete_outdated_parts(
     partial: str,
     source: Mapping[str, Any],
     known: Mapping[str, ExportTask],

@@ -47,7 +47,7 @@ def finalize_import(target: MartenImportSession, result: MartenImportResult) -> 
     session.execute("BEGIN")
     if result.documents == "carried":
         for part in target.archive.get_parts("documents", "daemon"):
-            table = target.find_table(part.table)
+            table = target.find_projection_table(part.table)
             if part.rows and table is not None:
                 if part.role == "daemon":
                     session.execute(f"DELETE FROM {layout.qualify_table(part.table)}")
@@ -79,7 +79,7 @@ def _explain_unusable_documents(target: MartenImportSession) -> str:
     if not any(part.rows and part.table != DEAD_LETTERS for part in target.archive.get_parts("documents")):
         return "the archive has no projection documents"
     for part in target.archive.get_parts("documents", "daemon"):
-        table = target.find_table(part.table)
+        table = target.find_projection_table(part.table)
         if part.rows and table is None:
             return f"the store has no {part.table}"
         if part.rows and table is not None and (missing := find_missing_columns(part.columns, table)):
@@ -93,7 +93,7 @@ def _explain_document_mismatch(target: MartenImportSession, result: MartenImport
     for table in layout.documents:
         if session.fetch_value(f"SELECT EXISTS (SELECT 1 FROM {layout.qualify_table(table.name)})"):
             return f"the store already has documents ({table.name})"
-    if progress := target.describe_projections():
+    if progress := target.describe_projection_progress():
         return f"the store has already recorded projection progress ({progress})"
     if result.conflicts:
         return "streams were skipped"

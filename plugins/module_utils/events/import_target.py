@@ -23,7 +23,7 @@ from .marten_schema import (
     select_writable_columns,
 )
 
-PROGRAM = "holdfast-import"
+APPLICATION_NAME = "holdfast-import"
 PRESERVE, APPEND = "preserve", "append"
 REFUSE, SKIP = "refuse", "skip"
 BATCH = 10_000
@@ -96,7 +96,7 @@ class MartenImportSession:
     columns: Mapping[str, tuple[str, ...]]
     checks_in_bulk: bool = False
 
-    def count_rows(self, role: str) -> int:
+    def count_archived_rows(self, role: str) -> int:
         """Return the archive's row count for a role."""
         return int(self.archive.totals.get(role, 0))
 
@@ -129,7 +129,7 @@ class MartenImportSession:
         ):
             session.execute(f"LOCK TABLE {listed} IN {mode} MODE")
 
-    def find_table(self, name: str) -> Table | None:
+    def find_projection_table(self, name: str) -> Table | None:
         """Return the named projection or daemon table, or None if it does not exist."""
         return next((table for table in (*self.layout.documents, *self.layout.daemon) if table.name == name), None)
 
@@ -138,7 +138,7 @@ class MartenImportSession:
         """Whether the store has a daemon progression table."""
         return any(table.name == PROGRESSION for table in self.layout.daemon)
 
-    def describe_projections(self) -> str:
+    def describe_projection_progress(self) -> str:
         """Describe the position of each projection that has processed events, or return an empty string."""
         if not self.has_progression_table:
             return ""

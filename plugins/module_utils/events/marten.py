@@ -312,7 +312,7 @@ def build_staging_index_sql(layout: StoreLayout) -> list[str]:
     ]
 
 
-def _build_overlap_filter(layout: StoreLayout) -> str:
+def _build_has_overlap_sql(layout: StoreLayout) -> str:
     """Build a condition that is true if any staged stream exists in the store. If it is false, no events can overlap."""
     same = _build_stream_match(layout, "m.id", "s.id")
     return f"EXISTS (SELECT 1 FROM {STAGED_STREAMS} s JOIN {layout.qualified_streams} m ON {same})"
@@ -325,10 +325,10 @@ def build_dedupe_events_sql(layout: StoreLayout, append: bool) -> list[str]:
     kept = [f"DELETE FROM {NEW_EVENTS} WHERE type = {quote_literal(TOMBSTONE)}"] if append else []
     noted = [
         f"CREATE TEMPORARY TABLE {KNOWN_EVENTS} AS SELECT {format_event_key(layout, 'e')}, e.seq_id, t.seq_id AS number, t.is_archived "
-        f"FROM {NEW_EVENTS} e JOIN {events} t ON {same} WHERE {_build_overlap_filter(layout)}",
+        f"FROM {NEW_EVENTS} e JOIN {events} t ON {same} WHERE {_build_has_overlap_sql(layout)}",
         f"ANALYZE {KNOWN_EVENTS}",
     ]
-    taken_out = f"DELETE FROM {NEW_EVENTS} e WHERE {_build_overlap_filter(layout)} AND EXISTS (SELECT 1 FROM {events} t WHERE {same})"
+    taken_out = f"DELETE FROM {NEW_EVENTS} e WHERE {_build_has_overlap_sql(layout)} AND EXISTS (SELECT 1 FROM {events} t WHERE {same})"
     return [*kept, *(noted if layout.tags else []), taken_out]
 
 
@@ -353,10 +353,10 @@ def build_conflict_queries(layout: StoreLayout, cuts: bool) -> dict[str, str]:
                 if layout.partitions == "archived"
                 else ""
             )
-            + f" WHERE {_build_overlap_filter(layout)}"
+            + f" WHERE {_build_has_overlap_sql(layout)}"
         ),
         "new events would be added to an archived stream": (
-            f"SELECT DISTINCT {columns} FROM {NEW_EVENTS} e WHERE {_build_overlap_filter(layout)} AND NOT coalesce(e.is_archived, false) "
+            f"SELECT DISTINCT {columns} FROM {NEW_EVENTS} e WHERE {_build_has_overlap_sql(layout)} AND NOT coalesce(e.is_archived, false) "
             f"AND EXISTS (SELECT 1 FROM {streams} s WHERE {of_stream} AND s.is_archived) "
             f"AND EXISTS (SELECT 1 FROM {events} t WHERE {same} AND t.is_archived)"
         ),
@@ -471,7 +471,7 @@ def build_batch_inserts(
     overrides = {"version": "CASE WHEN b.version IS NULL THEN s.version ELSE least(s.version, b.version) END"}
     values = ", ".join(overrides.get(name, f"s.{quote_identifier(name)}") for name in named)
     names = columns[layout.events.name]
-    numbers = {"seq_id": _build_nextval(layout)} if append else {}
+    numbers = {"seq_id": _build_next_seq_id_sql(layout)} if append else {}
     # The subquery sorts the rows before sequence numbers are allocated.
     written = (
         f"INSERT INTO {events} ({format_columns(names)}) "
@@ -514,7 +514,7 @@ def _build_final_stream_update(layout: StoreLayout, columns: Sequence[str], of_s
     )
 
 
-def _build_nextval(layout: StoreLayout) -> str:
+def _build_next_seq_id_sql(layout: StoreLayout) -> str:
     """Build an expression that allocates a sequence number for the event aliased as f."""
     nextvals = {
         partition.tenant: f"nextval({quote_literal(layout.qualify_table(partition.sequence))})"

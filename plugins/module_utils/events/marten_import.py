@@ -13,8 +13,8 @@ from .archive import Archive
 from .database import EventStoreDatabase
 from .export import read_store_layout
 from .import_target import (
+    APPLICATION_NAME,
     PRESERVE,
-    PROGRAM,
     MartenImportOptions,
     MartenImportResult,
     MartenImportSession,
@@ -31,7 +31,10 @@ def import_archive(
     """Import an archive whose checksums have been verified, or do a dry run if `check` is set. Raises OperationError."""
     archives.require_importable_archive(archive, archives.MARTEN)
     encryption.require_decryption_key(archive, directory, desired.identity)
-    with database.use_application_login([desired.schema], writes=True) as owner, owner.connect(PROGRAM) as session:
+    with (
+        database.use_application_login([desired.schema], writes=True) as owner,
+        owner.connect(APPLICATION_NAME) as session,
+    ):
         acquire_import_lock(session, desired.schema)
         layout = read_store_layout(session, desired.schema)
         columns = select_import_columns(layout, archive)

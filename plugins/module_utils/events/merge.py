@@ -23,7 +23,7 @@ def merge_archive_into_store(target: MartenImportSession, check: bool) -> Marten
         f"SELECT count(*), coalesce(min(place), 0), coalesce(max(place), 0) FROM {marten.NEW_EVENTS}"
     )
     result.inserted, first, last = map(int, found[0])
-    result.present = target.count_rows("events") - result.inserted
+    result.present = target.count_archived_rows("events") - result.inserted
     empty = session.fetch_int(marten.build_count_empty_streams_sql(layout))
     result.streams = session.fetch_int(marten.build_count_new_streams_sql(layout)) + empty
     result.rebuild = [] if append else staging.find_projections_to_rebuild(target)

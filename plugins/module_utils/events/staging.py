@@ -71,7 +71,7 @@ def skip_or_reject_conflicts(target: MartenImportSession, result: MartenImportRe
 
 
 def plan_backfills(target: MartenImportSession, result: MartenImportResult, append: bool) -> list[TableBackfill]:
-    """Return the backfills needed for `carry` tables and for the auxiliary rows of existing events. Raises OperationError."""
+    """Return the backfills needed for extra tables and for the auxiliary rows of existing events. Raises OperationError."""
     layout, columns = target.layout, target.columns
     found = backfill.plan_auxiliary_backfills(layout, columns)
     for table in layout.other:
@@ -85,7 +85,7 @@ def plan_backfills(target: MartenImportSession, result: MartenImportResult, appe
 
 
 def _find_table_conflict(target: MartenImportSession, table: Table, append: bool) -> str:
-    """Return the reason to skip a `carry` table, or an empty string. A conflict raises OperationError unless on_conflict is `skip`."""
+    """Return the reason to skip an extra table, or an empty string. A conflict raises OperationError unless on_conflict is `skip`."""
     queries = backfill.build_conflict_queries(target.layout, table, target.columns[table.name], append)
     reason = next((reason for reason, query in queries.items() if _has_rows(target, query)), "")
     if reason and target.desired.on_conflict == REFUSE:

@@ -13,7 +13,7 @@ from ..formatting import format_count
 from . import placement, slot_planner, slot_ranges, slot_repair
 from .connection import Endpoint
 from .functions import PlannedLibraryLoad
-from .placement import Candidate, Placement
+from .placement import Placement, PlacementCandidate
 from .slot_planner import SlotDistribution, SlotMove
 from .slot_ranges import Ranges
 from .topology import ClusterView, DisplayNames, ServerInfo
@@ -151,7 +151,7 @@ def map_display_names(declared: Sequence[DeclaredNode], states: NodeStates) -> D
     return DisplayNames(names | {states[node.endpoint].id: node.name for node in declared if node.endpoint in states})
 
 
-class _NodeIndex:
+class _DeclaredNodeIndex:
     """The declared nodes matched to their observed states, with the checks required before planning."""
 
     def __init__(self, declared: Sequence[DeclaredNode], states: NodeStates) -> None:
@@ -246,7 +246,7 @@ class ClusterPlanner:
         balance: bool = True,
         forget_failed: bool = False,
     ) -> None:
-        self._nodes = _NodeIndex(declared, states)
+        self._nodes = _DeclaredNodeIndex(declared, states)
         self.names = self._nodes.names
         self._replicas = replicas
         self._balance = balance
@@ -287,7 +287,7 @@ class ClusterPlanner:
                 endpoints.append(node.endpoint)
         return endpoints
 
-    def _build_role_candidates(self, owned: Mapping[str, Ranges]) -> list[Candidate]:
+    def _build_role_candidates(self, owned: Mapping[str, Ranges]) -> list[PlacementCandidate]:
         shard_of = {node: self._nodes.by_id[node].view.myself.primary_id or node for node in self._nodes.present}
         bound = {
             primary
@@ -301,7 +301,9 @@ class ClusterPlanner:
             if primary in bound:
                 # Do not demote a primary that runs an older version than its replica, because it could not replicate from it.
                 hint = placement.PRIMARY if node == primary else ""
-            candidates.append(Candidate(node, declared.host, declared.zone, hint, primary if primary in owned else ""))
+            candidates.append(
+                PlacementCandidate(node, declared.host, declared.zone, hint, primary if primary in owned else "")
+            )
         return candidates
 
     def _has_newer_major_version(self, node: str, other: str) -> bool:

@@ -10,7 +10,7 @@ from . import databases, slot_ranges, slot_repair
 from .cluster_planner import NodeState, NodeStates
 from .connection import ClientPool, Endpoint, ValkeyError
 from .gossip_settings import PING_INTERVAL, decode_original_sync_delay
-from .migration import MigrationPrimary
+from .migration import PrimaryNode
 from .topology import (
     DATABASES_SETTING,
     parse_cluster_nodes,
@@ -18,7 +18,7 @@ from .topology import (
 )
 
 
-def query_node_states(fleet: ClientPool, endpoints: Iterable[Endpoint]) -> dict[Endpoint, NodeState]:
+def query_node_states(clients: ClientPool, endpoints: Iterable[Endpoint]) -> dict[Endpoint, NodeState]:
     """Read the state of every server, including its key counts for slots with unclear ownership. Raises ValkeyError."""
     commands = [("CLUSTER", "NODES"), ("INFO",), ("CONFIG", "GET", PING_INTERVAL), ("CONFIG", "GET", DATABASES_SETTING)]
     states = {
@@ -28,7 +28,7 @@ def query_node_states(fleet: ClientPool, endpoints: Iterable[Endpoint]) -> dict[
             decode_original_sync_delay(interval),
             databases=databases.parse_database_count(number),
         )
-        for endpoint, (view, info, interval, number) in fleet.run_commands(dict.fromkeys(endpoints, commands)).items()
+        for endpoint, (view, info, interval, number) in clients.run_commands(dict.fromkeys(endpoints, commands)).items()
     }
     nodes = [state.view.myself for state in states.values()]
     owned = {slot for node in nodes for slot in slot_ranges.iter_slots(node.slots)}
@@ -37,7 +37,7 @@ def query_node_states(fleet: ClientPool, endpoints: Iterable[Endpoint]) -> dict[
         return states
     used = {endpoint: state.server.used_databases for endpoint, state in states.items()}
     requests = {endpoint: databases.build_key_count_commands(ambiguous, used[endpoint]) for endpoint in states}
-    for endpoint, replies in fleet.run_pipelines(requests).items():
+    for endpoint, replies in clients.run_pipelines(requests).items():
         counts = databases.parse_key_counts(ambiguous, used[endpoint], replies)
         totals = {slot: sum(numbers.values()) for slot, numbers in counts.items()}
         states[endpoint] = replace(states[endpoint], slot_key_counts=totals)
@@ -45,18 +45,18 @@ def query_node_states(fleet: ClientPool, endpoints: Iterable[Endpoint]) -> dict[
 
 
 def query_reachable_states(
-    fleet: ClientPool, endpoints: Iterable[Endpoint]
+    clients: ClientPool, endpoints: Iterable[Endpoint]
 ) -> tuple[dict[Endpoint, NodeState], dict[Endpoint, str]]:
     """Return the states of reachable servers and the errors for the rest. Raises ValkeyError if a server fails midway."""
     endpoints = list(endpoints)
-    errors = {endpoint: error.problem for endpoint, error in fleet.connect(endpoints).items()}
+    errors = {endpoint: error.problem for endpoint, error in clients.connect(endpoints).items()}
     # A server that is busy running a script accepts the login but rejects commands.
     for endpoint in [endpoint for endpoint in endpoints if endpoint not in errors]:
         try:
-            fleet.get_client(endpoint).run_command("INFO", "server")
+            clients.get_client(endpoint).run_command("INFO", "server")
         except ValkeyError as error:
             errors[endpoint] = error.problem
-    return query_node_states(fleet, [endpoint for endpoint in endpoints if endpoint not in errors]), errors
+    return query_node_states(clients, [endpoint for endpoint in endpoints if endpoint not in errors]), errors
 
 
 def has_converged(states: NodeStates, endpoints: Iterable[Endpoint]) -> bool:
@@ -76,7 +76,7 @@ def find_failed_primaries(states: NodeStates, endpoints: Sequence[Endpoint]) -> 
     return flagged & {states[endpoint].id for endpoint in endpoints}
 
 
-def build_migration_members(states: NodeStates) -> dict[str, MigrationPrimary]:
+def build_migration_members(states: NodeStates) -> dict[str, PrimaryNode]:
     """Return the primaries as migration members. If a server does not report its own address, use the one reported by its peers."""
     known = {node.id: node for state in states.values() for node in state.view.members if node.address}
     members = {}
@@ -85,7 +85,7 @@ def build_migration_members(states: NodeStates) -> dict[str, MigrationPrimary]:
             continue
         me = state.view.myself
         address = me.address or known[state.id].address
-        members[state.id] = MigrationPrimary(
+        members[state.id] = PrimaryNode(
             endpoint, address, me.port, state.server.version, bool(me.slots), state.databases
         )
     return members

@@ -45,15 +45,15 @@ class ConvergenceWaiter:
     The methods raise ValkeyError, and OperationError if they time out.
     """
 
-    def __init__(self, fleet: ClientPool, *, wait_timeout: float = 120.0) -> None:
-        self.fleet = fleet
+    def __init__(self, clients: ClientPool, *, wait_timeout: float = 120.0) -> None:
+        self.clients = clients
         self.wait_timeout = wait_timeout
 
     def await_topology_agreement(self, endpoints: Sequence[Endpoint], replicas: Iterable[str] = ()) -> None:
         """Wait until the servers agree on membership, slot owners, roles and epochs, and the links of these replica IDs are up."""
         self._poll_until_converged(lambda: self.find_unconverged_nodes(endpoints, set(replicas)), len(endpoints))
 
-    def await_serving_requests(self, endpoints: Sequence[Endpoint]) -> None:
+    def await_clusterdown_cleared(self, endpoints: Sequence[Endpoint]) -> None:
         """Wait until the servers accept requests. After a restart or network partition, a server returns CLUSTERDOWN for up to 5 s.
 
         Source: clusterUpdateState of Valkey 8.1 (CLUSTER_WRITABLE_DELAY, CLUSTER_MAX_REJOIN_DELAY).
@@ -105,7 +105,7 @@ class ConvergenceWaiter:
         problems += [
             ConvergenceProblem(e, "reports a different topology") for e, s in summaries.items() if s.signature != common
         ]
-        attached = [endpoint for endpoint, summary in summaries.items() if summary.me in replicas]
+        attached = [endpoint for endpoint, summary in summaries.items() if summary.own_id in replicas]
         return problems or self._run_check(attached, REPLICATION_INFO, _check_replication_link)
 
     def find_clusterdown_nodes(self, endpoints: Sequence[Endpoint]) -> list[ConvergenceProblem]:
@@ -133,7 +133,7 @@ class ConvergenceWaiter:
     def _query_servers(self, endpoints: Sequence[Endpoint], command: Command) -> dict[Endpoint, Any]:
         """Query multiple servers. Transient errors are returned as ReplyError instead of being raised."""
         replies = {}
-        for endpoint, [reply] in self.fleet.run_pipelines({e: [command] for e in endpoints}).items():
+        for endpoint, [reply] in self.clients.run_pipelines({e: [command] for e in endpoints}).items():
             if isinstance(reply, ReplyError) and reply.code not in TRANSIENT_ERRORS:
                 raise reply
             replies[endpoint] = reply
@@ -182,7 +182,7 @@ def _check_promotion(reply: str) -> Iterator[str]:
 
 
 def _check_bus_links(summary: TopologySummary) -> Iterator[str]:
-    if summary.handshake:
+    if summary.has_handshake:
         yield "handshake still in progress"
-    elif summary.unlinked:
-        yield f"has no link to {', '.join(summary.unlinked[:3])}"
+    elif summary.unlinked_addresses:
+        yield f"has no link to {', '.join(summary.unlinked_addresses[:3])}"

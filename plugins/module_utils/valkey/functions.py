@@ -37,9 +37,9 @@ def parse_libraries(reply: Sequence[Any]) -> dict[str, str]:
     return {item["library_name"]: item["library_code"] for item in map(parse_pairs, reply)}
 
 
-def read_libraries(fleet: ClientPool, endpoints: Iterable[Endpoint]) -> dict[Endpoint, dict[str, str]]:
+def read_libraries(clients: ClientPool, endpoints: Iterable[Endpoint]) -> dict[Endpoint, dict[str, str]]:
     """Return the libraries loaded on each server. Raises ValkeyError."""
-    return {endpoint: parse_libraries(reply) for endpoint, reply in fleet.broadcast(endpoints, *LIST_COMMAND).items()}
+    return {endpoint: parse_libraries(reply) for endpoint, reply in clients.broadcast(endpoints, *LIST_COMMAND).items()}
 
 
 def plan_library_loads(
@@ -69,7 +69,9 @@ def _select_majority_versions(libraries: Iterable[Libraries]) -> dict[str, str]:
     return {name: counts.most_common(1)[0][0] for name, counts in sorted(codes.items())}
 
 
-def load_libraries(fleet: ClientPool, loads: Iterable[PlannedLibraryLoad], endpoint_of: Mapping[str, Endpoint]) -> None:
+def load_libraries(
+    clients: ClientPool, loads: Iterable[PlannedLibraryLoad], endpoint_of: Mapping[str, Endpoint]
+) -> None:
     """Load the planned libraries. Raises ValkeyError."""
     commands: dict[Endpoint, list[Sequence[Any]]] = {}
     for item in loads:
@@ -77,7 +79,7 @@ def load_libraries(fleet: ClientPool, loads: Iterable[PlannedLibraryLoad], endpo
         # Invalid UTF-8 bytes were decoded as surrogates.
         code = item.code.encode("utf-8", "surrogateescape")
         commands.setdefault(endpoint_of[item.node], []).append((*words, code))
-    fleet.run_commands(commands)
+    clients.run_commands(commands)
 
 
 def hash_library(code: str) -> str:

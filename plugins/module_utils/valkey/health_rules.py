@@ -89,8 +89,8 @@ def _check_sentinels(declared: Sequence[DeclaredNode], group: SentinelGroup) -> 
             problem = group.sentinel_errors[node.endpoint]
         elif group.primary and sentinel.primary != group.primary:
             problem = f"Sentinel reports {sentinel.primary} as the primary, but the majority reports {group.primary}"
-        elif sentinel.connected < len(group.sentinels) - 1:
-            problem = f"Sentinel can reach only {sentinel.connected} of the {len(group.sentinels) - 1} other running Sentinels"
+        elif sentinel.reachable_peers < len(group.sentinels) - 1:
+            problem = f"Sentinel can reach only {sentinel.reachable_peers} of the {len(group.sentinels) - 1} other running Sentinels"
         elif not group.outage_reason and "s_down" in sentinel.flags:
             problem = f"Sentinel cannot reach the primary {sentinel.primary}"
         elif len(group.servers) > 1 and not sentinel.candidates:
@@ -351,9 +351,9 @@ class _ShardRules(_ObservedCluster):
                     "every replication link is up", "Check the replica's log for network, authentication or certificate errors.",
                 )  # fmt: skip
                 continue
-            if server.link_silence > self.limits.max_link_idle:
+            if server.link_idle_seconds > self.limits.max_link_idle:
                 yield Finding(
-                    "replica_link_idle", "warning", self.names[node], f"{server.link_silence} s without data",
+                    "replica_link_idle", "warning", self.names[node], f"{server.link_idle_seconds} s without data",
                     f"at most {self.limits.max_link_idle} s", "Check the network between the replica and its primary.",
                 )  # fmt: skip
             yield from self._check_lag(node, 0 if primary is None else primary.server.offset - server.offset)

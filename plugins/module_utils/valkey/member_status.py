@@ -61,11 +61,11 @@ def build_member_status(
 def inspect_cluster(params: Mapping[str, Any]) -> dict[str, Any]:
     """Query the servers and build the valkey_cluster_info result. Raises ValkeyError, OperationError."""
     seed = Endpoint(params["host"], params["port"])
-    with ClientPool(connection.parse_connection_options(params)) as fleet:
-        info = parse_info(fleet.get_client(seed).run_command("CLUSTER", "INFO"))
-        view = fleet.get_client(seed).query_cluster_view()
+    with ClientPool(connection.parse_connection_options(params)) as clients:
+        info = parse_info(clients.get_client(seed).run_command("CLUSTER", "INFO"))
+        view = clients.get_client(seed).query_cluster_view()
         where = {n.id: seed if n.is_myself else Endpoint(n.address, n.port) for n in view.members if n.has_address}
-        states, errors = query_reachable_states(fleet, where.values())
+        states, errors = query_reachable_states(clients, where.values())
     by_id = {state.id: state for state in states.values()}
     signatures = {state.view.topology_digest for state in states.values()}
     rows = [
@@ -86,8 +86,8 @@ def inspect_cluster(params: Mapping[str, Any]) -> dict[str, Any]:
 
 def inspect_sentinel_group(params: Mapping[str, Any]) -> dict[str, Any]:
     """Build the equivalent of inspect_cluster for replication mode, including the number of reachable Sentinels."""
-    with ClientPool(connection.parse_connection_options(params)) as fleet:
-        group = query_sentinel_group(fleet, parse_endpoints(params["nodes"]))
+    with ClientPool(connection.parse_connection_options(params)) as clients:
+        group = query_sentinel_group(clients, parse_endpoints(params["nodes"]))
     states = {state.id: state for state in group.node_states.values()}
     errors = {str(node): error for node, error in group.errors.items()}
     rows = [

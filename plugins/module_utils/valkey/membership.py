@@ -25,8 +25,8 @@ MAX_REDIRECT_SECONDS = 10.0
 class GossipTuner:
     """Temporary gossip tuning that speeds up cluster formation."""
 
-    def __init__(self, fleet: ClientPool, convergence: ConvergenceWaiter) -> None:
-        self._fleet, self._convergence = fleet, convergence
+    def __init__(self, clients: ClientPool, convergence: ConvergenceWaiter) -> None:
+        self._fleet, self._convergence = clients, convergence
 
     @contextmanager
     def accelerate_gossip(self, endpoints: Sequence[Endpoint]) -> Iterator[None]:
@@ -109,9 +109,9 @@ class GossipTuner:
 class MembershipManager:
     """Operations that change membership, initial slot assignments and roles."""
 
-    def __init__(self, fleet: ClientPool, convergence: ConvergenceWaiter) -> None:
-        self._fleet, self._convergence = fleet, convergence
-        self.gossip = GossipTuner(fleet, convergence)
+    def __init__(self, clients: ClientPool, convergence: ConvergenceWaiter) -> None:
+        self._fleet, self._convergence = clients, convergence
+        self.gossip = GossipTuner(clients, convergence)
 
     def join_nodes(self, states: NodeStates, plan: ClusterPlan, remaining: Sequence[Endpoint]) -> None:
         """Apply the formation steps of a plan: set epochs, assign slots, join nodes and attach replicas.

@@ -16,7 +16,7 @@ from .slot_planner import SlotMove
 
 
 @dataclass(frozen=True)
-class MigrationPrimary:
+class PrimaryNode:
     """A primary that can take part in a migration.
 
     endpoint: the endpoint to connect to. address, port: the endpoint used by its peers, from CLUSTER NODES.
@@ -47,7 +47,7 @@ class MigrationResult:
     notes: list[str] = field(default_factory=list)
 
 
-def can_run_concurrently(move: SlotMove, others: Iterable[SlotMove]) -> bool:
+def can_migrate_concurrently(move: SlotMove, others: Iterable[SlotMove]) -> bool:
     """Return whether a move can run concurrently with others. No server may be both a source and a target.
 
     Two servers that MIGRATE to each other deadlock and block all clients until the timeout. A server that imports and exports
@@ -64,8 +64,8 @@ class MigrationContext:
     keys_per_second: combined rate of all workers. max_p99: maximum 99th percentile probe latency in milliseconds. None means unlimited.
     """
 
-    fleet: ClientPool
-    members: Mapping[str, MigrationPrimary]
+    clients: ClientPool
+    members: Mapping[str, PrimaryNode]
     report: Callable[[int, int, int], None]
     keys_per_second: int | None
     max_p99: float | None

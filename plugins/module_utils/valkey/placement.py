@@ -24,7 +24,7 @@ SeparationRule = Callable[[str, str], bool]
 
 
 @dataclass(frozen=True)
-class Candidate:
+class PlacementCandidate:
     """A node to be placed.
 
     zone: if empty, zone constraints do not apply. hint: the declared role (`primary`, `replica` or empty).
@@ -43,7 +43,7 @@ class Candidate:
         return self.shard == self.id
 
 
-DomainGetter = Callable[[Candidate], str]
+DomainGetter = Callable[[PlacementCandidate], str]
 
 
 @dataclass(frozen=True)
@@ -70,7 +70,7 @@ def find_quorum_risk_domains(domains: Iterable[str], primaries: int) -> dict[str
     return {domain: number for domain, number in counts.items() if number > count_tolerable_failures(primaries)}
 
 
-def plan_placement(nodes: Sequence[Candidate], replica_count: int) -> Placement:
+def plan_placement(nodes: Sequence[PlacementCandidate], replica_count: int) -> Placement:
     """Return roles for all nodes.
 
     replica_count: minimum number of replicas per primary. The number of primaries is the largest feasible one
@@ -92,13 +92,13 @@ def plan_placement(nodes: Sequence[Candidate], replica_count: int) -> Placement:
     )
 
 
-def _choose_primary_count(nodes: Sequence[Candidate], replica_count: int) -> int:
+def _choose_primary_count(nodes: Sequence[PlacementCandidate], replica_count: int) -> int:
     """Return the safe number of primaries, or the declared number if it is higher and there are enough instances."""
     declared = min(sum(node.hint == PRIMARY for node in nodes), len(nodes) // (replica_count + 1))
     return max(choose_primary_count(Counter(node.host for node in nodes), replica_count), declared)
 
 
-def _check_node_counts(nodes: Sequence[Candidate], replica_count: int, number: int) -> None:
+def _check_node_counts(nodes: Sequence[PlacementCandidate], replica_count: int, number: int) -> None:
     if number < 3:
         raise OperationError(
             f"{len(nodes)} nodes with {format_count(replica_count, 'replica')} per primary are enough for only {number} primaries,"
@@ -122,7 +122,7 @@ def _check_node_counts(nodes: Sequence[Candidate], replica_count: int, number: i
         _check_host_capacity(nodes, replica_count, total_replicas)
 
 
-def _check_host_capacity(nodes: Sequence[Candidate], replica_count: int, total_replicas: int) -> None:
+def _check_host_capacity(nodes: Sequence[PlacementCandidate], replica_count: int, total_replicas: int) -> None:
     for host, node_count in Counter(node.host for node in nodes).items():
         # Every primary on this host needs replicas on other hosts, and every replica needs a primary on another host.
         if _compute_host_primary_limit(node_count, replica_count, total_replicas) < 0 or node_count == len(nodes):
@@ -145,8 +145,8 @@ def _compute_host_primary_limit(node_count: int, replica_count: int, total_repli
 
 
 def _select_primaries(
-    nodes: Sequence[Candidate], replica_count: int, number: int
-) -> tuple[list[Candidate], dict[str, str]]:
+    nodes: Sequence[PlacementCandidate], replica_count: int, number: int
+) -> tuple[list[PlacementCandidate], dict[str, str]]:
     """Keep the existing primaries, drop or add some to reach the target count, then rebalance to protect the majority."""
     existing = [node for node in nodes if node.is_primary]
     keep = sorted(existing, key=lambda s: (s.hint == REPLICA, s.hint != PRIMARY, nodes.index(s)))[:number]
@@ -166,7 +166,7 @@ def _select_primaries(
 
 
 def _find_essential_replicas(
-    nodes: Sequence[Candidate], primaries: Sequence[Candidate], replica_count: int
+    nodes: Sequence[PlacementCandidate], primaries: Sequence[PlacementCandidate], replica_count: int
 ) -> set[str]:
     """Return the replicas that their shards still need, which are poor candidates for new primaries."""
     needed: set[str] = set()
@@ -177,8 +177,12 @@ def _find_essential_replicas(
 
 
 def _select_next_primary(
-    nodes: Sequence[Candidate], primaries: Sequence[Candidate], number: int, limits: Mapping[str, int], needed: set[str]
-) -> Candidate:
+    nodes: Sequence[PlacementCandidate],
+    primaries: Sequence[PlacementCandidate],
+    number: int,
+    limits: Mapping[str, int],
+    needed: set[str],
+) -> PlacementCandidate:
     chosen = {node.id for node in primaries}
     hosts = Counter(node.host for node in primaries)
     zones = Counter(node.zone for node in primaries)
@@ -186,7 +190,7 @@ def _select_next_primary(
     cap = count_tolerable_failures(number)
     free = [(index, node) for index, node in enumerate(nodes) if node.id not in chosen and node.hint != REPLICA]
 
-    def rank_candidate(item: tuple[int, Candidate]) -> tuple[object, ...]:
+    def rank_candidate(item: tuple[int, PlacementCandidate]) -> tuple[object, ...]:
         index, node = item
         return (
             node.hint != PRIMARY,
@@ -204,9 +208,11 @@ def _select_next_primary(
     return min(free, key=rank_candidate)[1]
 
 
-def _plan_promotions(nodes: Sequence[Candidate], primaries: Sequence[Candidate], number: int) -> dict[str, str]:
+def _plan_promotions(
+    nodes: Sequence[PlacementCandidate], primaries: Sequence[PlacementCandidate], number: int
+) -> dict[str, str]:
     """Select the replicas to promote: declared primaries first, then any needed to protect the majority."""
-    members: dict[str, list[Candidate]] = {}
+    members: dict[str, list[PlacementCandidate]] = {}
     for node in nodes:
         if node.shard and not node.is_primary and node not in primaries:
             members.setdefault(node.shard, []).append(node)
@@ -221,7 +227,10 @@ def _plan_promotions(nodes: Sequence[Candidate], primaries: Sequence[Candidate],
 
 
 def _balance_failure_domains(
-    current: dict[str, Candidate], members: Mapping[str, list[Candidate]], number: int, get_domain: DomainGetter
+    current: dict[str, PlacementCandidate],
+    members: Mapping[str, list[PlacementCandidate]],
+    number: int,
+    get_domain: DomainGetter,
 ) -> None:
     """Move primaries off overloaded hosts or zones, using the shortest chain of failovers that reaches spare capacity."""
     cap = count_tolerable_failures(number)
@@ -238,14 +247,14 @@ def _balance_failure_domains(
 
 def _find_failover_chain(
     start: str,
-    current: Mapping[str, Candidate],
-    members: Mapping[str, list[Candidate]],
+    current: Mapping[str, PlacementCandidate],
+    members: Mapping[str, list[PlacementCandidate]],
     cap: int,
     get_domain: DomainGetter,
-) -> dict[str, Candidate] | None:
+) -> dict[str, PlacementCandidate] | None:
     """Search hosts or zones breadth-first. Each edge is the failover of one shard."""
     counts = Counter(get_domain(node) for node in current.values())
-    queue: list[tuple[str, dict[str, Candidate]]] = [(start, {})]
+    queue: list[tuple[str, dict[str, PlacementCandidate]]] = [(start, {})]
     seen = {start}
     while queue:
         where, taken = queue.pop(0)
@@ -271,7 +280,9 @@ def _find_failover_chain(
     return None
 
 
-def _would_overload_host(current: Mapping[str, Candidate], primary: Candidate, node: Candidate, cap: int) -> bool:
+def _would_overload_host(
+    current: Mapping[str, PlacementCandidate], primary: PlacementCandidate, node: PlacementCandidate, cap: int
+) -> bool:
     """Return whether a failover that rebalances zones would overload the new primary's host."""
     on_host = sum(other.host == node.host for other in current.values())
     return primary.zone != node.zone and primary.host != node.host and on_host > cap
@@ -282,8 +293,8 @@ class _ReplicaMatcher:
 
     def __init__(
         self,
-        primaries: Sequence[Candidate],
-        replicas: Sequence[Candidate],
+        primaries: Sequence[PlacementCandidate],
+        replicas: Sequence[PlacementCandidate],
         existing: Mapping[str, str],
         replica_count: int,
     ) -> None:
@@ -428,7 +439,7 @@ class _ReplicaMatcher:
 
 
 def _require_enough_replicas(
-    primaries: Mapping[str, Candidate], replicas_by_primary: Mapping[str, list[str]], replica_count: int
+    primaries: Mapping[str, PlacementCandidate], replicas_by_primary: Mapping[str, list[str]], replica_count: int
 ) -> None:
     for primary, replicas in replicas_by_primary.items():
         if len(replicas) < replica_count:

@@ -26,8 +26,8 @@ class SentinelState:
     """The state reported by one Sentinel.
 
     name, epoch and flags describe the monitored primary. candidates: the promotable replicas. peers: the number of other known
-    Sentinels. connected: the number of reachable peers. uptime: in seconds.
-    undemoted: replicas that were still primaries when Sentinel last polled their role, which it does every 10 seconds.
+    Sentinels. uptime: in seconds.
+    pending_demotions: replicas that were still primaries when Sentinel last polled their role, which it does every 10 seconds.
     """
 
     name: str
@@ -36,9 +36,9 @@ class SentinelState:
     flags: frozenset[str] = frozenset()
     candidates: frozenset[Endpoint] = frozenset()
     peers: int = 0
-    connected: int = 0
+    reachable_peers: int = 0
     uptime: int = 0
-    undemoted: frozenset[Endpoint] = frozenset()
+    pending_demotions: frozenset[Endpoint] = frozenset()
 
 
 @dataclass(frozen=True)
@@ -171,7 +171,7 @@ def select_switchover_coordinator(group: SentinelGroup, max_lag: int) -> Endpoin
                 f"{node} is not replicating from {primary}", "Wait until it has synchronized, or stop it."
             )
         # That Sentinel would immediately undo the promotion (findings/sentinel_demotes_without_grace_period.sh).
-        if any(node in one.undemoted for one in group.sentinels.values()):
+        if any(node in one.pending_demotions for one in group.sentinels.values()):
             raise OperationError(f"A Sentinel has not yet detected that {node} is a replica", "Retry in 10 seconds.")
         if (lag := group.servers[primary].offset - server.offset) > max_lag:
             raise OperationError(f"{node} is {lag} bytes behind {primary}", "Wait until it has caught up, or stop it.")

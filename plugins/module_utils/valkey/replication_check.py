@@ -47,21 +47,21 @@ def check_replication_health(
     """Return the findings. Raises OperationError, ValkeyError."""
     cluster_planner.validate_declared_nodes(declared)
     nodes = [node.endpoint for node in declared]
-    with ClientPool(options) as fleet:
+    with ClientPool(options) as clients:
         if options.sentinel_port:
-            group = query_sentinel_group(fleet, nodes)
+            group = query_sentinel_group(clients, nodes)
             serving = [] if group.outage_reason else [group.require_primary()]
             findings = health_rules.check_sentinel_group(
                 declared, group, probe_load_balancers(balancers if serving else (), options), limits
             )
         else:
-            states, errors = query_reachable_states(fleet, nodes)
+            states, errors = query_reachable_states(clients, nodes)
             serving = [e for e, s in states.items() if s.view.myself.is_primary and s.view.myself.slots]
-            for endpoint, libraries in functions.read_libraries(fleet, serving).items():
+            for endpoint, libraries in functions.read_libraries(clients, serving).items():
                 states[endpoint] = replace(states[endpoint], libraries=libraries)
             findings = health_rules.check_cluster(declared, states, errors, limits)
-        infos = fleet.broadcast(serving, "INFO")
-        settings = fleet.broadcast(serving, "CONFIG", "GET", *health_rules.WRITE_SETTINGS)
+        infos = clients.broadcast(serving, "INFO")
+        settings = clients.broadcast(serving, "CONFIG", "GET", *health_rules.WRITE_SETTINGS)
     for node in (node for node in declared if node.endpoint in serving):
         info, values = parse_info(infos[node.endpoint]), parse_pairs(settings[node.endpoint])
         findings += health_rules.check_primary_writable(node.name, info, values)

@@ -19,17 +19,19 @@ ROUTE_SECONDS = 2.0
 
 
 def query_sentinel_group(
-    fleet: ClientPool, nodes: Sequence[Endpoint], *, skip: Iterable[Endpoint] = ()
+    clients: ClientPool, nodes: Sequence[Endpoint], *, skip: Iterable[Endpoint] = ()
 ) -> SentinelGroup:
     """Return the state of a group. skip lists the endpoints of servers and Sentinels that are not worth waiting for."""
     skipped = set(skip)
     with ThreadPoolExecutor(2 * len(nodes)) as pool:
         server_queries = {
-            node: pool.submit(_try_query_endpoint, fleet, node, _query_server) for node in nodes if node not in skipped
+            node: pool.submit(_try_query_endpoint, clients, node, _query_server)
+            for node in nodes
+            if node not in skipped
         }
-        sentinel_endpoints = {node: get_sentinel_endpoint(node, fleet.options) for node in nodes}
+        sentinel_endpoints = {node: get_sentinel_endpoint(node, clients.options) for node in nodes}
         sentinel_queries = {
-            node: pool.submit(_try_query_endpoint, fleet, one, _query_sentinel)
+            node: pool.submit(_try_query_endpoint, clients, one, _query_sentinel)
             for node, one in sentinel_endpoints.items()
             if one not in skipped
         }
@@ -63,17 +65,17 @@ def probe_load_balancers(balancers: Sequence[Endpoint], options: ConnectionOptio
         return dict(zip(balancers, pool.map(probe_balancer, balancers), strict=True))
 
 
-def _try_query_endpoint(fleet: ClientPool, endpoint: Endpoint, read: Callable[[Client], Reply]) -> Reply | str:
+def _try_query_endpoint(clients: ClientPool, endpoint: Endpoint, read: Callable[[Client], Reply]) -> Reply | str:
     try:
-        client = fleet.get_client(endpoint)
+        client = clients.get_client(endpoint)
         try:
             return read(client)
         except UnreachableError:
             # Sentinel closes all client connections of a server whose role it changes.
-            fleet.disconnect(endpoint)
-            return read(fleet.get_client(endpoint))
+            clients.disconnect(endpoint)
+            return read(clients.get_client(endpoint))
     except ValkeyError as error:
-        fleet.disconnect(endpoint)
+        clients.disconnect(endpoint)
         return error.problem
 
 
@@ -101,10 +103,10 @@ def _query_sentinel(client: Client) -> SentinelState:
             for one in replicas
             if one["flags"] == "slave" and one["runid"] and one["slave-priority"] != "0"
         ),
-        undemoted=frozenset(
+        pending_demotions=frozenset(
             Endpoint(one["ip"], int(one["port"])) for one in replicas if one["role-reported"] == "master"
         ),
         peers=len(peers),
-        connected=sum({"s_down", "disconnected"}.isdisjoint(one["flags"].split(",")) for one in peers),
+        reachable_peers=sum({"s_down", "disconnected"}.isdisjoint(one["flags"].split(",")) for one in peers),
         uptime=int(parse_info(client.run_command("INFO", "server"))["uptime_in_seconds"]),
     )

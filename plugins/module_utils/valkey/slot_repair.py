@@ -77,7 +77,7 @@ class RepairPlanner:
                 self._repair_open_slot(slot, importers.get(slot, []), exporters.get(slot, {}))
             else:
                 self._repair_unowned_slot(slot, importers.get(slot, []))
-        self._close_replica_slots({*importers, *exporters})
+        self._stabilize_replica_slots({*importers, *exporters})
         stabilize = {node: slot_ranges.collapse_slots(slots) for node, slots in self._stabilize.items()}
         assign = [
             SlotMove(first, last, "", node)
@@ -138,7 +138,7 @@ class RepairPlanner:
         for node in [*originals, *importers][:1]:
             self._assign.setdefault(node, set()).add(slot)
 
-    def _close_replica_slots(self, known: set[int]) -> None:
+    def _stabilize_replica_slots(self, known: set[int]) -> None:
         """Clear migration state that exists only on replicas. This goes through the primary, which replicates SETSLOT (valkey#1664)."""
         for member in self._members.values():
             primary = member.myself.primary_id

@@ -22,18 +22,18 @@ CATCH_UP_SECONDS, PROMOTION_SECONDS, ROUTING_SECONDS = 2, 25, 5
 PAUSE_SECONDS = 45
 
 
-class Switchover:
+class SentinelSwitchover:
     """A switchover of a group validated by select_switchover_coordinator. warnings describes any possible impact on clients."""
 
-    def __init__(self, fleet: ClientPool, group: SentinelGroup, balancers: Sequence[Endpoint]) -> None:
-        self._fleet, self._nodes, self._old = fleet, group.nodes, group.require_primary()
+    def __init__(self, clients: ClientPool, group: SentinelGroup, balancers: Sequence[Endpoint]) -> None:
+        self._fleet, self._nodes, self._old = clients, group.nodes, group.require_primary()
         # A timeout for something that was already down would prolong the pause.
         self._unreachable = [
             *group.errors,
-            *(get_sentinel_endpoint(node, fleet.options) for node in group.sentinel_errors),
+            *(get_sentinel_endpoint(node, clients.options) for node in group.sentinel_errors),
         ]
         self._balancers = [
-            one for one, route in probe_load_balancers(balancers, fleet.options).items() if not isinstance(route, str)
+            one for one, route in probe_load_balancers(balancers, clients.options).items() if not isinstance(route, str)
         ]
         self.warnings: list[str] = []
 

@@ -186,14 +186,14 @@ class ClusterView:
 class TopologySummary:
     """The subset of CLUSTER NODES needed to check convergence.
 
-    me: the server's node ID. signature: same fields as ClusterView.topology_digest. handshake: whether a handshake is in progress.
-    unlinked: addresses of disconnected nodes that are not marked as failed.
+    own_id: the server's node ID. signature: same fields as ClusterView.topology_digest.
+    unlinked_addresses: those of disconnected nodes that are not marked as failed.
     """
 
-    me: str
+    own_id: str
     signature: frozenset[tuple[str, ...]]
-    handshake: bool
-    unlinked: tuple[str, ...]
+    has_handshake: bool
+    unlinked_addresses: tuple[str, ...]
 
 
 def parse_topology_summary(text: str) -> TopologySummary:
@@ -293,7 +293,7 @@ class ServerInfo:
     """The state of a server, as reported by INFO.
 
     offset: replication offset in bytes (written on a primary, received on a replica).
-    link_up: state of a replica's link; True for a primary. link_silence: seconds since the link last carried data.
+    link_up: state of a replica's link; True for a primary. link_idle_seconds: the time since the link last carried data.
     data_memory: bytes that count toward max_memory. key_memory: bytes used by keys.
     used_databases: indexes of the non-empty databases. upstream: address:port of a replica's configured primary.
     link_down_seconds: 0 while the link is up, and -1 if it has not been up since the server started or changed shards.
@@ -304,7 +304,7 @@ class ServerInfo:
     role: str
     offset: int
     link_up: bool = True
-    link_silence: int = 0
+    link_idle_seconds: int = 0
     syncing: bool = False
     loading: bool = False
     keys: int = 0
@@ -340,7 +340,7 @@ def parse_server_info(text: str) -> ServerInfo:
             role="replica" if replica else "primary",
             offset=int(info["slave_repl_offset"] if replica else info["master_repl_offset"]),
             link_up=not replica or info["master_link_status"] == "up",
-            link_silence=max(0, int(info.get("master_last_io_seconds_ago", 0))),
+            link_idle_seconds=max(0, int(info.get("master_last_io_seconds_ago", 0))),
             syncing=info.get("master_sync_in_progress") == "1",
             loading=info.get("loading") == "1",
             keys=sum(stats.keys for stats in keyspace.values()),

@@ -19,7 +19,7 @@ _READERS: Mapping[str, tuple[str, tuple[str, ...], int]] = {
 TYPES = tuple(_READERS)
 
 # First byte of the DUMP payload for a hash with per-field expiration (Valkey 9 and later).
-EXPIRING_FIELDS = 22
+HASH_WITH_TTL_TYPE = 22
 
 
 def build_read_command(kind: str, key: bytes) -> list[Any]:
@@ -52,4 +52,4 @@ def _hash_reply(hasher: Any, item: Any) -> None:
 
 def has_no_field_expiry(payload: bytes) -> bool:
     """Return whether a DUMP payload describes a value that only changes when it is written."""
-    return payload[:1] != bytes([EXPIRING_FIELDS])
+    return payload[:1] != bytes([HASH_WITH_TTL_TYPE])

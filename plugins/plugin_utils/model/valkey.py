@@ -133,7 +133,7 @@ def build_plan_section(cluster: Cluster, host: ClusterHost) -> Section:
         *include_if(host.is_monitored, "monitor", "watcher"),
     ]
     own += include_if(host.inventory_groups.get("backup"), "backup")
-    respread = {
+    rebalance = {
         "username": "respread",
         "password": _build_system_password_ref("respread"),
         "replicas": settings.valkey_replicas,
@@ -174,7 +174,7 @@ def build_plan_section(cluster: Cluster, host: ClusterHost) -> Section:
         "yield_program": define_helper(
             host, "valkey-yield", files=[drop_in], user="valkey", settings={"nodes": sorted(format_endpoints(staying))}
         ),
-        "respread_program": define_helper(host, "valkey-respread", user="valkey", sensitive=True, settings=respread),
+        "rebalance_program": define_helper(host, "valkey-respread", user="valkey", sensitive=True, settings=rebalance),
     }
     if host.has_valkey_replication:
         section |= _build_replication_overrides(cluster, host, section, acl)

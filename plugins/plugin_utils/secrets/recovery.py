@@ -26,7 +26,7 @@ PGBOUNCER = "/etc/pgbouncer/userlist.txt"
 PGBACKREST = "/etc/pgbackrest.conf"
 KEPT_SECRETS = "/etc/holdfast/kept-secrets.json"
 BACKUP = "/etc/holdfast/backup.json"
-RESPREAD = "/etc/holdfast/valkey-respread.json"
+REBALANCE_SETTINGS = "/etc/holdfast/valkey-respread.json"
 METRICS = "/etc/holdfast/holdfast-metrics.json"
 EXPORTER = "/etc/holdfast/valkey-exporter.json"
 VALKEY_USERS = "/etc/valkey/users.acl"
@@ -58,7 +58,7 @@ def extract_secrets(files: Mapping[str, str], valkey_users: Iterable[str] = ()) 
         PGBACKREST: _parse_pgbackrest_secrets,
         KEPT_SECRETS: lambda text: iter(json.loads(text).items()),
         BACKUP: _parse_backup_secrets,
-        RESPREAD: lambda text: iter([("valkey_respread", json.loads(text).get("password"))]),
+        REBALANCE_SETTINGS: lambda text: iter([("valkey_respread", json.loads(text).get("password"))]),
         METRICS: lambda text: iter([("valkey_watcher", json.loads(text).get("valkey", {}).get("password"))]),
         # The same password is listed under each instance's address.
         EXPORTER: lambda text: (("valkey_monitor", password) for password in json.loads(text).values()),

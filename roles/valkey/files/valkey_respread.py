@@ -91,7 +91,7 @@ def rebalance_primaries(config: dict[str, Any], state_path: str) -> str:
         save_topology_stability(state_path, primary_rebalance.TopologyStability())
         return ""
     now = time.clock_gettime(time.CLOCK_BOOTTIME)
-    decision = primary_rebalance.plan_rebalance(
+    decision = primary_rebalance.plan_primary_rebalance(
         views[0],
         parse_declared_instances(config),
         load_topology_stability(state_path),

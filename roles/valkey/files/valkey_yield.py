@@ -201,7 +201,7 @@ class DataDirectory:
         """Replace the record of the last shutdown."""
         replace_file(self.get_path(SHUTDOWN_RECORD), json.dumps(asdict(shutdown)), mode=0o640)
 
-    def classify_data_files(self) -> startup_gate.DiskState:
+    def classify_data_files(self) -> startup_gate.DataFileState:
         """Return the state of the data files."""
         files = self.list_data_files()
         written = max((os.path.getmtime(self.get_path(name)) for name in files), default=0)

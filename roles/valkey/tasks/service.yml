@@ -18,7 +18,7 @@
   holdfast.persistence._service:
     programs:
       - "{{ cluster_plan.valkey.yield_program }}"
-      - "{{ [cluster_plan.valkey.respread_program] if __valkey_configured.running else [] }}"
+      - "{{ [cluster_plan.valkey.rebalance_program] if __valkey_configured.running else [] }}"
     units:
       - {name: valkey-server.service, enabled: false, state: stopped}
       - "{{ cluster_plan.valkey.units }}"

@@ -40,7 +40,7 @@ class Migration:
         """Return what the journal has."""
         with SqlClient("127.0.0.1", self.server.port).connect("target") as session:
             journal = akka_export.read_journal_layout(session, self.mapping, "", "")
-            return ImportedActorProgress(**session.fetch_value(akka_sync.build_last_seq_nr_query(journal)))
+            return ImportedActorProgress(**session.fetch_value(akka_sync.build_actor_progress_query(journal)))
 
     def read(self):
         """Read what the journal lacks."""

@@ -60,11 +60,11 @@ def test_import_killed_after_any_write_is_completed_by_the_next_run(server, stor
     create_source_and_target(server, "tagged", NEWS + NATURAL_KEYS, SOME_NEWS + SOME_KEYS)
     options = {"mode": "append" if way == "append" else "preserve", "parallel": 1, "batch": 50}
     if way == "living":
-        store.export("source", "first", until=find_middle_time(server, "source"), carry=("mt_news",))
+        store.export("source", "first", until=find_middle_time(server, "source"), extra_tables=("mt_news",))
         store.load("target", "first")
         server.run("target", "UPDATE events.mt_dcb_tag_version SET version = 0; DELETE FROM events.mt_news")
         server.run("source", "UPDATE events.mt_streams SET type = 'renamed' WHERE version > 0")
-    store.export("source", carry=("mt_news",), part=50, documents=way != "living")
+    store.export("source", extra_tables=("mt_news",), part=50, documents=way != "living")
     server.copy("target", "begun")
     store.load("target", **options)
     whole = read_state(server)
@@ -124,7 +124,7 @@ def test_skipped_stream_gets_no_tags_or_keys(server, store):
 @pytest.mark.parametrize("mode", ["preserve", "append"])
 def test_extra_table_is_backfilled_or_rejected(server, store, mode):
     create_source_and_target(server, "guid", NEWS, SOME_NEWS)
-    store.export("source", carry=("mt_news",))
+    store.export("source", extra_tables=("mt_news",))
     server.run("target", OWN_EVENT.format(number=500) + "INSERT INTO events.mt_news (body) VALUES ('[2]')")
     before = server.tables("target")
     with pytest.raises(
@@ -144,7 +144,7 @@ def test_extra_table_with_seq_id_is_rejected_in_append_mode(server, store):
     create_source_and_target(
         server, "guid", "CREATE TABLE events.mt_notes (seq_id bigint);", "INSERT INTO events.mt_notes VALUES (5)"
     )
-    store.export("source", carry=("mt_notes",))
+    store.export("source", extra_tables=("mt_notes",))
     with pytest.raises(OperationError, match="table mt_notes: its seq_id column"):
         store.load("target", mode="append")
     assert server.query("target", "SELECT count(*) FROM events.mt_events") == [(0,)]

@@ -279,7 +279,7 @@ def test_unknown_tables_are_rejected_unless_listed(server, store):
     server.run("source", r"INSERT INTO events.mt_news VALUES (1, E'a\tb\nc\\d')")
     with pytest.raises(OperationError, match="unrecognized tables: mt_news"):
         store.export("source")
-    store.export("source", carry=("mt_news",))
+    store.export("source", extra_tables=("mt_news",))
     store.load("target")
     assert server.tables("target") == server.tables("source")
 
@@ -341,7 +341,7 @@ def add_events(server, name, events):
 
 def test_export_uses_one_worker_on_a_busy_primary(server, store):
     server.make("source", f"{NEW}/guid")
-    with store.locate("source").connect(export.PROGRAM) as holder, server.connect("postgres"):
+    with store.locate("source").connect(export.APPLICATION_NAME) as holder, server.connect("postgres"):
         assert export.choose_worker_count(holder) == 2
         with server.connect("source"):
             assert export.choose_worker_count(holder) == 1

@@ -115,7 +115,7 @@ def test_adjacent_new_streams_are_read_together_and_indexes_are_skipped() -> Non
         PartitionQuery("f", "g"),
     ]
     assert azure_format.plan_partition_queries(survey, dict.fromkeys(("a", "b", "bb", "c", "d", "f", "g"), 9)) == []
-    assert PartitionQuery("it's", "it's", 3).filter == (
+    assert PartitionQuery("it's", "it's", 3).odata_filter == (
         "PartitionKey eq 'it''s' and RowKey gt '0000000000000000003' and RowKey lt ':'"
     )
 
@@ -134,7 +134,7 @@ def test_every_missing_event_is_read(data: st.DataObject) -> None:
     }
     given_back = [
         (row.partition, row.key)
-        for row in account.read_rows(one.filter for one in azure_format.plan_partition_queries(survey, reached))
+        for row in account.read_rows(one.odata_filter for one in azure_format.plan_partition_queries(survey, reached))
     ]
     assert wanted <= set(given_back)
     assert len(given_back) == len(set(given_back))

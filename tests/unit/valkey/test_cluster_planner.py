@@ -325,9 +325,9 @@ def test_replication_problems_are_reported() -> None:
 
     world = FakeCluster().formed()
     replica = replace(SERVER, role="replica")
-    world.servers[3] = replace(replica, link_up=False, link_silence=7)
+    world.servers[3] = replace(replica, link_up=False, link_idle_seconds=7)
     world.servers[4] = replace(replica, link_up=False, syncing=True)
-    world.servers[5] = replace(replica, link_silence=31)
+    world.servers[5] = replace(replica, link_idle_seconds=31)
     found = set(world.rules())
     assert {
         ("replica_link_down", "critical"),

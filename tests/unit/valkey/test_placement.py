@@ -10,8 +10,8 @@ import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.errors import OperationError
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import placement
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.placement import (
-    Candidate,
     Placement,
+    PlacementCandidate,
     count_tolerable_failures,
 )
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.primary_count import choose_primary_count
@@ -20,32 +20,32 @@ from hypothesis import strategies as st
 from support.complexity import measure_cost_ratio
 
 
-def grid(hosts: int, instances: int, zones: int = 0) -> list[Candidate]:
+def grid(hosts: int, instances: int, zones: int = 0) -> list[PlacementCandidate]:
     return [
-        Candidate(f"h{host}:{index}", f"h{host}", f"z{host % zones}" if zones else "")
+        PlacementCandidate(f"h{host}:{index}", f"h{host}", f"z{host % zones}" if zones else "")
         for host in range(hosts)
         for index in range(instances)
     ]
 
 
-def apply_placement(seats: list[Candidate], placed: Placement) -> list[Candidate]:
+def apply_placement(seats: list[PlacementCandidate], placed: Placement) -> list[PlacementCandidate]:
     """The seats as they stand once a placement has been carried out."""
     return [replace(seat, shard=placed.primary_by_replica.get(seat.id, seat.id)) for seat in seats]
 
 
 @st.composite
-def machines(draw: st.DrawFn) -> tuple[list[Candidate], int]:
+def machines(draw: st.DrawFn) -> tuple[list[PlacementCandidate], int]:
     sizes = draw(st.lists(st.integers(1, 4), min_size=2, max_size=9))
     zones = draw(st.integers(0, 4))
     seats = [
-        Candidate(f"h{host}:{index}", f"h{host}", f"z{host % zones}" if zones else "")
+        PlacementCandidate(f"h{host}:{index}", f"h{host}", f"z{host % zones}" if zones else "")
         for host, size in enumerate(sizes)
         for index in range(size)
     ]
     return seats, draw(st.integers(0, 3))
 
 
-def is_separable(seats: list[Candidate], replicas: int) -> bool:
+def is_separable(seats: list[PlacementCandidate], replicas: int) -> bool:
     """Whether some choice of primaries lets every replica stand off its primary's host."""
     number = len(seats) // (replicas + 1)
     followers = len(seats) - number
@@ -63,7 +63,7 @@ def is_separable(seats: list[Candidate], replicas: int) -> bool:
 
 @given(machines())
 @settings(max_examples=100, deadline=None)
-def test_new_cluster_satisfies_the_constraints(case: tuple[list[Candidate], int]) -> None:
+def test_new_cluster_satisfies_the_constraints(case: tuple[list[PlacementCandidate], int]) -> None:
     seats, replicas = case
     assume(is_separable(seats, replicas))
     placed = placement.plan_placement(seats, replicas)
@@ -116,8 +116,8 @@ def test_zones_are_spread_where_they_can_be(hosts: int, instances: int, zones: i
 def test_valid_existing_placement_is_preserved() -> None:
     """One replica stands on its primary's host: it and as few others as possible change."""
     seats = [
-        Candidate("a1", "a", shard="a1"), Candidate("b1", "b", shard="b1"), Candidate("c1", "c", shard="c1"),
-        Candidate("a2", "a", shard="a1"), Candidate("b2", "b", shard="c1"), Candidate("c2", "c", shard="b1"),
+        PlacementCandidate("a1", "a", shard="a1"), PlacementCandidate("b1", "b", shard="b1"), PlacementCandidate("c1", "c", shard="c1"),
+        PlacementCandidate("a2", "a", shard="a1"), PlacementCandidate("b2", "b", shard="c1"), PlacementCandidate("c2", "c", shard="b1"),
     ]  # fmt: skip
     placed = placement.plan_placement(seats, 1)
     assert placed.primaries == ("a1", "b1", "c1")
@@ -129,8 +129,8 @@ def test_valid_existing_placement_is_preserved() -> None:
 
 def test_host_with_a_majority_is_rebalanced() -> None:
     seats = [
-        Candidate("a1", "a", shard="a1"), Candidate("a2", "a", shard="a2"), Candidate("b1", "b", shard="b1"),
-        Candidate("b2", "b", shard="a1"), Candidate("c1", "c", shard="a2"), Candidate("c2", "c", shard="b1"),
+        PlacementCandidate("a1", "a", shard="a1"), PlacementCandidate("a2", "a", shard="a2"), PlacementCandidate("b1", "b", shard="b1"),
+        PlacementCandidate("b2", "b", shard="a1"), PlacementCandidate("c1", "c", shard="a2"), PlacementCandidate("c2", "c", shard="b1"),
     ]  # fmt: skip
     placed = placement.plan_placement(seats, 1)
     assert placed.promotions == {"a2": "c1"}
@@ -140,8 +140,8 @@ def test_host_with_a_majority_is_rebalanced() -> None:
 def test_majority_is_resolved_by_a_chain_of_failovers() -> None:
     """A primary can move from host a only to host b, so another must then move from b to c."""
     seats = [
-        Candidate("a1", "a", shard="a1"), Candidate("a2", "a", shard="a2"), Candidate("b1", "b", shard="b1"),
-        Candidate("b2", "b", shard="a1"), Candidate("b3", "b", shard="a2"), Candidate("c1", "c", shard="b1"),
+        PlacementCandidate("a1", "a", shard="a1"), PlacementCandidate("a2", "a", shard="a2"), PlacementCandidate("b1", "b", shard="b1"),
+        PlacementCandidate("b2", "b", shard="a1"), PlacementCandidate("b3", "b", shard="a2"), PlacementCandidate("c1", "c", shard="b1"),
     ]  # fmt: skip
     placed = placement.plan_placement(seats, 1)
     hosts = Counter(identity[0] for identity in placed.primaries)
@@ -188,12 +188,12 @@ def test_the_cost_of_a_placement_grows_no_faster_than_the_square_of_nodes() -> N
     [
         (grid(2, 2), 1, "requires at least 3"),
         (grid(1, 6), 1, "6 of 6 nodes are on host h0"),
-        ([*grid(1, 4), Candidate("x", "h1"), Candidate("y", "h2")], 1, "4 of 6 nodes are on host h0"),
+        ([*grid(1, 4), PlacementCandidate("x", "h1"), PlacementCandidate("y", "h2")], 1, "4 of 6 nodes are on host h0"),
         ([replace(seat, hint="primary") for seat in grid(3, 2)], 1, "6 nodes are declared as primaries"),
         ([replace(seat, hint="replica") for seat in grid(3, 2)], 1, "declared as replicas"),
     ],
 )  # fmt: skip
-def test_impossible_placement_is_rejected(seats: list[Candidate], replicas: int, message: str) -> None:
+def test_impossible_placement_is_rejected(seats: list[PlacementCandidate], replicas: int, message: str) -> None:
     with pytest.raises(OperationError, match=message):
         placement.plan_placement(seats, replicas)
 

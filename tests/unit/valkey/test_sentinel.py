@@ -26,7 +26,7 @@ from hypothesis import strategies as st
 NODES = A, B, C = [Endpoint(f"192.0.2.{number}", 7001) for number in (1, 2, 3)]
 PRIMARY = ServerInfo((8, 1, 1), "a", "primary", 100)
 REPLICA = ServerInfo((8, 1, 1), "b", "replica", 100, upstream=str(A))
-SENTINEL = SentinelState("shop", A, 3, candidates=frozenset({B, C}), peers=2, connected=2, uptime=60)
+SENTINEL = SentinelState("shop", A, 3, candidates=frozenset({B, C}), peers=2, reachable_peers=2, uptime=60)
 nodes = st.sampled_from(NODES)
 
 
@@ -70,7 +70,10 @@ def test_crashed_primary_waits_for_a_replica_that_only_the_sentinels_reach():
         (group((PRIMARY, REPLICA, None)), "not replicating"),
         (group((PRIMARY, REPLICA, replace(REPLICA, upstream=str(B)))), "not replicating"),
         (group(sentinels=(SENTINEL, SENTINEL, replace(SENTINEL, primary=B))), "in progress"),
-        (group(sentinels=(SENTINEL, SENTINEL, replace(SENTINEL, undemoted=frozenset({B})))), "not yet detected"),
+        (
+            group(sentinels=(SENTINEL, SENTINEL, replace(SENTINEL, pending_demotions=frozenset({B})))),
+            "not yet detected",
+        ),
         (group(sentinels=[SentinelState("shop", A)] * 3), "no replica"),
     ],
 )

@@ -11,7 +11,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.errors import
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey import slot_planner, slot_ranges
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.cluster_planner import ClusterPlan, NodeState
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import Endpoint
-from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.migration import can_run_concurrently
+from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.migration import can_migrate_concurrently
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.resharding import memory_check
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.resharding.key_migration import (
     group_slots_by_key_count,
@@ -188,11 +188,11 @@ def test_required_memory_is_estimated_from_average_key_size() -> None:
 
 def test_no_server_is_source_and_target_at_once() -> None:
     there, back, unrelated = SlotMove(0, 9, "a", "b"), SlotMove(10, 19, "b", "a"), SlotMove(20, 29, "c", "b")
-    assert not can_run_concurrently(back, [there])
-    assert not can_run_concurrently(SlotMove(30, 39, "b", "d"), [there])
-    assert not can_run_concurrently(SlotMove(30, 39, "d", "a"), [there])
-    assert can_run_concurrently(unrelated, [there])
-    assert can_run_concurrently(there, [])
+    assert not can_migrate_concurrently(back, [there])
+    assert not can_migrate_concurrently(SlotMove(30, 39, "b", "d"), [there])
+    assert not can_migrate_concurrently(SlotMove(30, 39, "d", "a"), [there])
+    assert can_migrate_concurrently(unrelated, [there])
+    assert can_migrate_concurrently(there, [])
 
 
 @given(

@@ -70,9 +70,9 @@ def test_signature_covers_only_the_topology() -> None:
 def test_summary_has_the_fields_needed_for_convergence() -> None:
     """The same as the whole view does."""
     sight = topology.parse_topology_summary(NODES)
-    assert sight.me == A
-    assert sight.handshake
-    assert sight.unlinked == ("[::1]:7003",)
+    assert sight.own_id == A
+    assert sight.has_handshake
+    assert sight.unlinked_addresses == ("[::1]:7003",)
     assert (
         topology.parse_topology_summary(NODES.replace("10.0.0.2", "10.9.9.9").replace("[77", "[99")).signature
         == sight.signature
@@ -145,7 +145,7 @@ def test_info_reply_is_parsed() -> None:
     assert server.link_up
     replica = topology.parse_server_info(REPLICA)
     assert (replica.role, replica.offset, replica.link_up, replica.syncing) == ("replica", 17, False, True)
-    assert replica.link_silence == 0
+    assert replica.link_idle_seconds == 0
     with pytest.raises(OperationError, match="INFO"):
         topology.parse_server_info("role:master")
 

@@ -255,7 +255,7 @@ def allocate_maxmemory(total: int, fraction: float, fixed: Mapping[int, int | No
     return {port: part if size is None else size for port, size in fixed.items()}
 
 
-def is_same_value(name: str, requested: str, live: str) -> bool:
+def is_same_setting_value(name: str, requested: str, live: str) -> bool:
     """Return whether two values of a setting are equivalent."""
     if name == "client-output-buffer-limit":
         return _parse_buffer_limits(requested).items() <= _parse_buffer_limits(live).items()
@@ -316,9 +316,13 @@ def plan_setting_changes(
     A removed setting stays in effect until the next restart, because there is no command to restore a default.
     """
     differing = {
-        name: value for name, value in requested.items() if name in live and not is_same_value(name, value, live[name])
+        name: value
+        for name, value in requested.items()
+        if name in live and not is_same_setting_value(name, value, live[name])
     }
-    in_effect = {name for name, value in on_disk.items() if name in live and is_same_value(name, value, live[name])}
+    in_effect = {
+        name for name, value in on_disk.items() if name in live and is_same_setting_value(name, value, live[name])
+    }
     removed = {name for name in {*in_effect, *removed_before} if name not in requested}
     immutable = {name for name in differing if name in REQUIRES_RESTART or _is_immutable_in_version(name, version)}
     return SettingsPlan(

@@ -21,7 +21,7 @@ from .config import (
     detect_valkey_mode,
     expand_version_conditionals,
     find_unknown_settings,
-    is_same_value,
+    is_same_setting_value,
     list_changed_users,
     mask_acl_passwords,
     parse_config,
@@ -39,7 +39,7 @@ SECRET_SETTINGS = frozenset(
 )
 TLS_FILES = ("tls-cert-file", "tls-key-file", "tls-ca-cert-file")
 # The restart reason reported when the server binary has been replaced.
-PROGRAM = "program"
+BINARY_REPLACED = "program"
 
 # Step types, in order: create a data directory, write a file, reload the ACL, record the ACL, record removed settings,
 # apply settings, record loaded files.
@@ -82,7 +82,7 @@ class InstanceTemplate:
 class RunningServerState:
     """A running server.
 
-    live: runtime settings. removed: settings removed from the file since startup. outdated: whether the binary has been replaced.
+    live: runtime settings. removed: settings removed from the file since startup.
     stale: TLS files that need reloading. acl_loaded: whether the desired ACL is loaded and has not been modified since.
     used_databases: the non-empty databases. info: the INFO fields.
     """
@@ -90,7 +90,7 @@ class RunningServerState:
     version: str
     live: Mapping[str, str]
     removed: tuple[str, ...] = ()
-    outdated: bool = False
+    is_binary_replaced: bool = False
     stale: tuple[str, ...] = ()
     acl_loaded: bool = False
     used_databases: tuple[int, ...] = ()
@@ -99,10 +99,10 @@ class RunningServerState:
 
 @dataclass(frozen=True)
 class InstanceState:
-    """The actual state of an instance. on_disk is its configuration text, and `directory` is true if its data directory exists."""
+    """The actual state of an instance. config_text is its configuration file on disk."""
 
-    on_disk: str
-    directory: bool
+    config_text: str
+    has_data_directory: bool
     server: RunningServerState | None = None
 
 
@@ -196,7 +196,7 @@ def render_acl(acl: str, running: Sequence[str], installed: str) -> str:
 
 def plan_runtime_change(desired: InstanceConfig, actual: InstanceState) -> RuntimeChange:
     """Plan the runtime changes for an instance, if it is running. Raises OperationError if a change cannot be applied."""
-    if actual.on_disk and (mode := detect_valkey_mode(parse_config(actual.on_disk))) != detect_valkey_mode(
+    if actual.config_text and (mode := detect_valkey_mode(parse_config(actual.config_text))) != detect_valkey_mode(
         desired.settings
     ):
         raise OperationError(
@@ -212,13 +212,13 @@ def plan_runtime_change(desired: InstanceConfig, actual: InstanceState) -> Runti
         raise OperationError(f"valkey {desired.port}: this server version does not support the setting {name}", remedy)
     _check_database_count(desired, server)
     plan = plan_setting_changes(
-        desired.settings, server.live, parse_config(actual.on_disk), server.removed, server.version
+        desired.settings, server.live, parse_config(actual.config_text), server.removed, server.version
     )
     _reject_exceeded_limits(desired.port, plan.live, server)
     return RuntimeChange(
         live=plan.live,
         before={name: server.live[name] for name in plan.live},
-        restart=(*plan.restart, *((PROGRAM,) if server.outdated else ())),
+        restart=(*plan.restart, *((BINARY_REPLACED,) if server.is_binary_replaced else ())),
         removed=plan.removed,
         stale=server.stale,
     )
@@ -295,7 +295,7 @@ def plan_config_steps(
     steps = [
         ConfigStep(DIRECTORY, desired.port, desired.settings["dir"])
         for desired in instances
-        if not actual[desired.port].directory
+        if not actual[desired.port].has_data_directory
     ]
     steps += [ConfigStep(WRITE, first.port, path, before, after)] if before != after else []
     for desired in instances:
@@ -318,14 +318,14 @@ def _plan_instance_steps(desired: InstanceConfig, actual: InstanceState, change:
         settings = {**change.live, **reloaded}
         steps += [ConfigStep(SET, desired.port, settings=settings)] if settings else []
         steps.append(ConfigStep(RECORD_LOADED, desired.port))
-    if desired.text != actual.on_disk:
-        steps.append(ConfigStep(WRITE, desired.port, desired.path, actual.on_disk, desired.text))
+    if desired.text != actual.config_text:
+        steps.append(ConfigStep(WRITE, desired.port, desired.path, actual.config_text, desired.text))
     return steps
 
 
 def verify_applied_settings(desired: InstanceConfig, names: Sequence[str], live: Mapping[str, str]) -> None:
     """Raise OperationError if the values read back from the server differ from those that were set."""
-    wrong = [name for name in names if not is_same_value(name, desired.settings[name], live[name])]
+    wrong = [name for name in names if not is_same_setting_value(name, desired.settings[name], live[name])]
     if wrong:
         problem = f"{wrong[0]} is {live[wrong[0]]!r} after CONFIG SET to {desired.settings[wrong[0]]!r}"
         raise OperationError(

@@ -142,7 +142,7 @@ class LiveServer:
         for name in known.keys() - requested.keys() - {"default"}:
             self._client.run_command("ACL", "DELUSER", name)
 
-    def apply_settings(self, settings: Mapping[str, str]) -> list[str]:
+    def apply_mutable_settings(self, settings: Mapping[str, str]) -> list[str]:
         """Apply settings atomically, and return the names of those that require a restart. Raises OperationError."""
         immutable: list[str] = []
         while wanted := {name: value for name, value in settings.items() if name not in immutable}:

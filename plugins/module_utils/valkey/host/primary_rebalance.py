@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from ...errors import OperationError
-from ..placement import Candidate, plan_placement
+from ..placement import PlacementCandidate, plan_placement
 from ..topology import ClusterView
 
 BUS_OFFSET = 10_000
@@ -53,7 +53,7 @@ class RebalanceDecision:
 InstanceLocations = Mapping[tuple[str, int], InstanceLocation]
 
 
-def plan_rebalance(
+def plan_primary_rebalance(
     view: ClusterView,
     locations: InstanceLocations,
     stability: TopologyStability,
@@ -101,7 +101,7 @@ def find_failover_blocker(view: ClusterView, locations: InstanceLocations) -> st
     return "slots are being moved" if view.myself.marks else ""
 
 
-def _build_role_candidates(view: ClusterView, locations: InstanceLocations) -> list[Candidate]:
+def _build_role_candidates(view: ClusterView, locations: InstanceLocations) -> list[PlacementCandidate]:
     """Return the candidates in inventory order, so that all hosts and modules compute the same placement."""
     node_at = {(node.address, node.bus_port): node for node in view.members}
     candidates = []
@@ -109,5 +109,5 @@ def _build_role_candidates(view: ClusterView, locations: InstanceLocations) -> l
         node = node_at[where]
         primary = view.nodes_by_id.get(node.primary_id or node.id)
         shard = primary.id if primary is not None and primary.slots else ""
-        candidates.append(Candidate(node.id, place.host, place.zone, place.hint, shard))
+        candidates.append(PlacementCandidate(node.id, place.host, place.zone, place.hint, shard))
     return candidates

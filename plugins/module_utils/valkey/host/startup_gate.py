@@ -40,7 +40,7 @@ class ShutdownRecord:
 
 
 @dataclass(frozen=True)
-class DiskState:
+class DataFileState:
     """What a stopped server has on disk.
 
     lost: data is known to be missing. age: seconds since the last write to a data file, or None if there is none to rely on.
@@ -75,16 +75,16 @@ def is_persistence_enabled(settings: Mapping[str, str]) -> bool:
 
 def classify_data_files(
     settings: Mapping[str, str], files: Mapping[str, int], age: float, shutdown: ShutdownRecord
-) -> DiskState:
+) -> DataFileState:
     """Classify the data files that a server would load. files: their sizes by name. age: seconds since the last write."""
     if not is_persistence_enabled(settings):
-        return DiskState()
+        return DataFileState()
     if not files or shutdown.files not in (None, files):
-        return DiskState(lost=True)
-    return DiskState(age=age, shutdown=shutdown if shutdown.files else ShutdownRecord())
+        return DataFileState(lost=True)
+    return DataFileState(age=age, shutdown=shutdown if shutdown.files else ShutdownRecord())
 
 
-def may_replica_be_ahead(replica: ServerInfo, disk: DiskState) -> bool:
+def may_replica_be_ahead(replica: ServerInfo, disk: DataFileState) -> bool:
     """Return whether a replica may hold data that the disk lacks."""
     if not replica.has_synchronized:
         # It has restarted too. An AOF has no replication offset, so the two copies cannot be compared.
@@ -94,7 +94,7 @@ def may_replica_be_ahead(replica: ServerInfo, disk: DiskState) -> bool:
     return disk.age is None or replica.link_down_seconds <= disk.age + STALE_SECONDS
 
 
-def has_latest_data(disk: DiskState, group: SentinelGroup, node: Endpoint, waited: float) -> bool:
+def has_latest_data(disk: DataFileState, group: SentinelGroup, node: Endpoint, waited: float) -> bool:
     """Return whether no other server of a Sentinel group may have more data. waited: seconds since the start was requested."""
     candidates = {other for one in group.sentinels.values() for other in one.candidates}
     ahead = [server for server in group.servers.values() if may_replica_be_ahead(server, disk)]
@@ -121,7 +121,7 @@ def find_own_node_entry(own: ClusterView | None, views: Sequence[ClusterView], w
 
 
 def plan_startup_step(
-    disk: DiskState, own: ClusterView | None, peers: Mapping[Endpoint, PeerState], where: Endpoint, *, overdue: bool
+    disk: DataFileState, own: ClusterView | None, peers: Mapping[Endpoint, PeerState], where: Endpoint, *, overdue: bool
 ) -> StartupStep:
     """Return the next step of a cluster node that is about to start. Raises OperationError while it has to wait.
 
@@ -134,7 +134,7 @@ def plan_startup_step(
         return StartupStep("A replica has been promoted, and this server will replicate from it." if replaced else "")
     # Either nodes.conf predates this node's promotion, or nothing at all is left.
     if (own and not own.myself.slots) or (own is None and disk.age is None):
-        disk = DiskState(lost=True)
+        disk = DataFileState(lost=True)
     replicas = {endpoint: peer for endpoint, peer in peers.items() if peer.view.myself.primary_id == me.id}
     listed = [node for view in (*([own] if own else []), *views) for node in view.list_replicas(me.id)]
     known = {view.myself.id for view in views}

@@ -25,7 +25,7 @@ from ..connection import (
     ValkeyError,
     raise_on_error,
 )
-from ..migration import MigrationContext, MigrationResult, can_run_concurrently
+from ..migration import MigrationContext, MigrationResult, can_migrate_concurrently
 from ..slot_planner import SlotMove
 from ..topology import parse_pairs
 
@@ -67,12 +67,12 @@ def parse_jobs(reply: Sequence[Any]) -> list[MigrationJob]:
     ]
 
 
-def await_migration_jobs(fleet: ClientPool, endpoints: Iterable[Endpoint], seconds: float) -> None:
+def await_migration_jobs(clients: ClientPool, endpoints: Iterable[Endpoint], seconds: float) -> None:
     """Wait for jobs left over from an interrupted run to finish. Raises ReplyError on timeout."""
     deadline = Deadline(seconds)
     waiting = list(endpoints)
     while waiting:
-        replies = fleet.broadcast(waiting, *LIST_JOBS)
+        replies = clients.broadcast(waiting, *LIST_JOBS)
         running = {endpoint: job for endpoint, reply in replies.items() for job in parse_jobs(reply) if job.is_running}
         if not running:
             return
@@ -215,10 +215,10 @@ class AtomicMigrationEngine:
     def _cancel_jobs(self, source: _SourceServer) -> None:
         if not source.submitted:
             return
-        fleet = self._context.fleet
-        fleet.disconnect(source.endpoint)
+        clients = self._context.clients
+        clients.disconnect(source.endpoint)
         try:
-            fleet.get_client(source.endpoint).run_command("CLUSTER", "CANCELSLOTMIGRATIONS")
+            clients.get_client(source.endpoint).run_command("CLUSTER", "CANCELSLOTMIGRATIONS")
         except UnreachableError:
             # An unreachable source has nothing to cancel, and the caller reports the original error.
             return
@@ -255,14 +255,14 @@ class AtomicMigrationEngine:
 
     def _can_submit_batch(self, source: _SourceServer, sources: Sequence[_SourceServer]) -> bool:
         running = [batch.moves[0] for other in sources for batch, _keys in other.submitted.values()]
-        return can_run_concurrently(source.waiting[0].moves[0], running)
+        return can_migrate_concurrently(source.waiting[0].moves[0], running)
 
     def _queue_batches(self, moves: Sequence[SlotMove]) -> list[_SourceServer]:
         sources: dict[str, _SourceServer] = {}
         for batch in build_slot_batches(moves, MAX_JOB_SLOTS):
             if batch.source not in sources:
                 endpoint = self._context.members[batch.source].endpoint
-                sources[batch.source] = _SourceServer(self._context.fleet.get_client(endpoint))
+                sources[batch.source] = _SourceServer(self._context.clients.get_client(endpoint))
             sources[batch.source].waiting.append(batch)
         return list(sources.values())
 

@@ -21,7 +21,7 @@ from typing import Any, NamedTuple
 from ...host.polling import Deadline, retry
 from .. import databases
 from ..connection import Client, ClientPool, Command, Endpoint, ReplyError, UnreachableError, raise_on_error
-from ..migration import MigrationContext, MigrationResult, can_run_concurrently
+from ..migration import MigrationContext, MigrationResult, can_migrate_concurrently
 from ..slot_planner import SlotMove
 from .throttle import AdaptivePipelineSize, LatencyRegulator, RateLimiter, compute_percentile
 
@@ -113,8 +113,8 @@ class KeyMigrationEngine:
 
     def _run_worker(self, number: int) -> None:
         try:
-            with ClientPool(self.context.fleet.options) as fleet:
-                worker = _MigrationWorker(self, fleet)
+            with ClientPool(self.context.clients.options) as clients:
+                worker = _MigrationWorker(self, clients)
                 while (chunk := self._dequeue_slot_chunk(number)) is not None:
                     worker.migrate_slot_chunk(chunk)
                     with self._lock:
@@ -133,7 +133,7 @@ class KeyMigrationEngine:
             with self._lock:
                 if not self.chunks or (self.budget.is_expired and self._has_started):
                     return None
-                chunk = next((chunk for chunk in self.chunks if can_run_concurrently(chunk, self._active)), None)
+                chunk = next((chunk for chunk in self.chunks if can_migrate_concurrently(chunk, self._active)), None)
                 if chunk is not None:
                     self.chunks.remove(chunk)
                     self._active.append(chunk)
@@ -153,15 +153,15 @@ class KeyMigrationEngine:
         """Continuously probe server latency and pass the results to the regulator."""
         samples: deque[float] = deque(maxlen=PROBE_SAMPLES)
         evaluated = time.perf_counter()
-        with ClientPool(self.context.fleet.options) as fleet:
+        with ClientPool(self.context.clients.options) as clients:
             while not self._stop.wait(PROBE_PAUSE):
                 for endpoint in endpoints:
                     begin = time.perf_counter()
                     try:
-                        fleet.get_client(endpoint).run_command("PING")
+                        clients.get_client(endpoint).run_command("PING")
                     except (UnreachableError, ReplyError):
                         # The workers will hit and report the same failure. A probe error must not mask it.
-                        fleet.disconnect(endpoint)
+                        clients.disconnect(endpoint)
                     samples.append((time.perf_counter() - begin) * 1000)
                 if time.perf_counter() - evaluated >= EVALUATE_SECONDS:
                     self.regulator.adjust_to_latency(compute_percentile(samples, 0.99))
@@ -172,9 +172,9 @@ class KeyMigrationEngine:
 class _SlotStateWriter:
     """Update slot ownership using one worker's connections."""
 
-    def __init__(self, context: MigrationContext, fleet: ClientPool) -> None:
+    def __init__(self, context: MigrationContext, clients: ClientPool) -> None:
         self._context = context
-        self._fleet = fleet
+        self._fleet = clients
 
     def set_slot_owner(self, member: str, slots: Sequence[int], owner: str) -> None:
         """Set the new slot owner on a member. Raises ValkeyError if this does not succeed within PUBLISH_SECONDS.
@@ -227,11 +227,11 @@ class _SlotStateWriter:
 class _MigrationWorker:
     """A worker that migrates chunks over dedicated connections."""
 
-    def __init__(self, workers: KeyMigrationEngine, fleet: ClientPool) -> None:
+    def __init__(self, workers: KeyMigrationEngine, clients: ClientPool) -> None:
         self._workers = workers
         self._context = workers.context
-        self._fleet = fleet
-        self._slot_states = _SlotStateWriter(workers.context, fleet)
+        self._fleet = clients
+        self._slot_states = _SlotStateWriter(workers.context, clients)
         self._size = AdaptivePipelineSize()
 
     def migrate_slot_chunk(self, move: SlotMove) -> None:
@@ -331,7 +331,7 @@ class _MigrationWorker:
         begin = time.monotonic()
         for reply in source.run_pipeline(commands):
             raise_on_error(reply)
-        self._size.adjust_to_duration(keys, time.monotonic() - begin, self._workers.regulator.round)
+        self._size.adjust_to_duration(keys, time.monotonic() - begin, self._workers.regulator.current_round_seconds)
         self._workers.record_progress(keys, sum(batch.size for batch in batches))
 
     def _dequeue_next_batches(self, pending: deque[KeyBatch]) -> list[KeyBatch]:

@@ -41,7 +41,7 @@ MOVE_OPTIONS: dict[str, Any] = {
 }
 
 
-class Planner(Protocol):
+class TopologyPlanner(Protocol):
     """The interface of ClusterPlanner and AssignmentPlanner. names maps node IDs to display names."""
 
     names: DisplayNames
@@ -100,7 +100,7 @@ def validate_migration_limits(params: Mapping[str, Any]) -> None:
         raise OperationError(f"time_budget is {budget}, but must not be negative", "Use 0 for no limit.")
 
 
-class Reconciler:
+class ClusterReconciler:
     """Observe, plan and apply repeatedly until the cluster reaches the desired state.
 
     params: see MOVE_OPTIONS.
@@ -109,19 +109,21 @@ class Reconciler:
     def __init__(
         self,
         params: Mapping[str, Any],
-        fleet: ClientPool,
+        clients: ClientPool,
         endpoints: Sequence[Endpoint],
-        create_planner: Callable[[NodeStates], Planner],
+        create_planner: Callable[[NodeStates], TopologyPlanner],
     ) -> None:
-        self.params, self.fleet, self.endpoints, self.create_planner = params, fleet, endpoints, create_planner
-        self.convergence = ConvergenceWaiter(fleet, wait_timeout=params["wait_timeout"])
-        self.membership = MembershipManager(fleet, self.convergence)
+        self.params, self.clients, self.endpoints, self.create_planner = params, clients, endpoints, create_planner
+        self.convergence = ConvergenceWaiter(clients, wait_timeout=params["wait_timeout"])
+        self.membership = MembershipManager(clients, self.convergence)
         self._migration_clients = ClientPool(
-            replace(fleet.options, timeout=max(fleet.options.timeout, MIGRATE_SECONDS))
+            replace(clients.options, timeout=max(clients.options.timeout, MIGRATE_SECONDS))
         )
         self.report = ReconcileReport()
 
-    def run(self, check_mode: bool, absent: Sequence[Endpoint] = ()) -> tuple[NodeStates, Planner, dict[str, Any]]:
+    def run(
+        self, check_mode: bool, absent: Sequence[Endpoint] = ()
+    ) -> tuple[NodeStates, TopologyPlanner, dict[str, Any]]:
         """Reconcile, or only plan in check mode. Return the last states, their planner and the module result.
 
         absent: the servers that are declared absent. Raises OperationError, ValkeyError.
@@ -139,14 +141,14 @@ class Reconciler:
         diff = {"before": "\n".join(self.report.before) + "\n", "after": "\n".join(after) + "\n"}
         return states, planner, {"changed": changed, "diff": diff, **self.report.to_dict()}
 
-    def _observe_and_plan(self) -> tuple[NodeStates, Planner, ClusterPlan]:
+    def _observe_and_plan(self) -> tuple[NodeStates, TopologyPlanner, ClusterPlan]:
         """Query the servers and build a plan. Raises OperationError, ValkeyError."""
-        states = cluster_state.query_node_states(self.fleet, self.endpoints)
+        states = cluster_state.query_node_states(self.clients, self.endpoints)
         planner = self.create_planner(states)
         plan = planner.plan()
-        _validate_plan(self.fleet, states, plan, planner.names, self.params)
-        _check_key_sizes(self.fleet, states, plan.move, planner.names, self.params)
-        plan = replace(plan, load=_plan_function_loads(self.fleet, states, plan))
+        _validate_plan(self.clients, states, plan, planner.names, self.params)
+        _check_key_sizes(self.clients, states, plan.move, planner.names, self.params)
+        plan = replace(plan, load=_plan_function_loads(self.clients, states, plan))
         if not self.report.before:
             self.report.before = cluster_planner.format_topology(states, planner.names)
             self.report.plan = plan.format_steps(planner.names)
@@ -154,9 +156,9 @@ class Reconciler:
             self.report.remaining = sum(move.count for move in (*plan.repair, *plan.move))
         return states, planner, plan
 
-    def _reconcile(self) -> tuple[NodeStates, Planner]:
+    def _reconcile(self) -> tuple[NodeStates, TopologyPlanner]:
         """Apply plans until converged or out of time, and return the final states. Raises OperationError, ValkeyError."""
-        _await_running_migrations(self.fleet, self.endpoints, self.params["wait_timeout"])
+        _await_running_migrations(self.clients, self.endpoints, self.params["wait_timeout"])
         for _round in range(MAX_ROUNDS):
             states, planner, plan = retry(self._observe_and_plan, SlotConflictError, CONFLICT_SECONDS, POLL_SECONDS)
             if plan.is_empty:
@@ -172,11 +174,11 @@ class Reconciler:
                     self.convergence.await_topology_agreement(remaining)
                 return states, planner
             if not self._apply_plan(states, planner, plan):
-                return cluster_state.query_node_states(self.fleet, self.endpoints), planner
+                return cluster_state.query_node_states(self.clients, self.endpoints), planner
         left = f"pending steps: {', '.join(plan.format_steps(planner.names)[:5])}"
         raise build_timeout_error(0.0, [ConvergenceProblem(self.endpoints[0], left)])
 
-    def _apply_plan(self, states: NodeStates, planner: Planner, plan: ClusterPlan) -> bool:
+    def _apply_plan(self, states: NodeStates, planner: TopologyPlanner, plan: ClusterPlan) -> bool:
         """Apply a plan. Return False if the time budget ran out before all slots were moved."""
         endpoint_of = map_node_endpoints(states)
         remaining = planner.list_remaining_endpoints(plan)
@@ -184,7 +186,7 @@ class Reconciler:
         def record_steps(**steps: Any) -> None:
             self.report.done += ClusterPlan(**steps).format_steps(planner.names)
 
-        functions.load_libraries(self.fleet, plan.load, endpoint_of)
+        functions.load_libraries(self.clients, plan.load, endpoint_of)
         record_steps(load=plan.load)
         self.membership.gossip.restore_settings(endpoint_of[node] for node in plan.restore_gossip)
         record_steps(restore_gossip=plan.restore_gossip)
@@ -206,7 +208,7 @@ class Reconciler:
             self.membership.join_nodes(states, plan, remaining)
             record_steps(meet=plan.meet, assign=plan.assign, replicate=plan.replicate)
         elif plan.move:
-            self.convergence.await_serving_requests(_list_move_endpoints(plan.move, endpoint_of))
+            self.convergence.await_clusterdown_cleared(_list_move_endpoints(plan.move, endpoint_of))
             return self._migrate_slots(states, planner, plan, plan.move)
         else:
             self.membership.remove_nodes(states, plan.forget)
@@ -214,7 +216,12 @@ class Reconciler:
         return True
 
     def _migrate_slots(
-        self, states: NodeStates, planner: Planner, plan: ClusterPlan, moves: Sequence[SlotMove], prefix: str = ""
+        self,
+        states: NodeStates,
+        planner: TopologyPlanner,
+        plan: ClusterPlan,
+        moves: Sequence[SlotMove],
+        prefix: str = "",
     ) -> bool:
         left = max(0.0, (self.params["time_budget"] or math.inf) - self.report.seconds)
         # Open slots come from a key-by-key migration and must be completed the same way.
@@ -232,25 +239,25 @@ class Reconciler:
         moved = cluster_planner.merge_adjacent_moves(outcome.done)
         self.report.done += [prefix + line for line in slot_planner.format_moves(moved, planner.names)]
         self.convergence.await_topology_agreement(planner.list_remaining_endpoints(plan))
-        _check_no_failover(states, cluster_state.query_node_states(self.fleet, self.endpoints), planner.names)
+        _check_no_failover(states, cluster_state.query_node_states(self.clients, self.endpoints), planner.names)
         return not outcome.remaining
 
 
-def _plan_function_loads(fleet: ClientPool, states: NodeStates, plan: ClusterPlan) -> tuple[PlannedLibraryLoad, ...]:
+def _plan_function_loads(clients: ClientPool, states: NodeStates, plan: ClusterPlan) -> tuple[PlannedLibraryLoad, ...]:
     """Return the libraries missing on the target nodes, where function calls would otherwise fail after the migration."""
     targets = {move.target for move in (*plan.repair, *plan.move)}
     if not targets:
         return ()
     endpoint_of = map_node_endpoints(states)
     owners = {s.id for s in states.values() if s.view.myself.is_primary and s.view.myself.slots}
-    libraries = functions.read_libraries(fleet, [endpoint_of[node] for node in sorted(owners | targets)])
+    libraries = functions.read_libraries(clients, [endpoint_of[node] for node in sorted(owners | targets)])
     return functions.plan_library_loads(
         {node: libraries[endpoint_of[node]] for node in owners | targets}, owners, targets
     )
 
 
 def _check_key_sizes(
-    fleet: ClientPool, states: NodeStates, moves: Sequence[SlotMove], names: DisplayNames, params: Mapping[str, Any]
+    clients: ClientPool, states: NodeStates, moves: Sequence[SlotMove], names: DisplayNames, params: Mapping[str, Any]
 ) -> None:
     """Raise OperationError if a slot to be migrated contains a key larger than max_key_mib."""
     limit = 0 if params["migration"] == engines.ATOMIC else params["max_key_mib"] << 20
@@ -258,7 +265,7 @@ def _check_key_sizes(
         f"{key.name!r} ({memory_check.format_mebibytes(key.size)}, slot {key.slot} on {names[state.id]})"
         for endpoint, state in states.items()
         if 0 < limit < state.server.used_memory and (own := [move for move in moves if move.source == state.id])
-        for key in large_keys.find_large_keys(fleet.get_client(endpoint), state.server.used_databases, limit)
+        for key in large_keys.find_large_keys(clients.get_client(endpoint), state.server.used_databases, limit)
         if any(move.first <= key.slot <= move.last for move in own)
     }
     if oversized:
@@ -289,7 +296,7 @@ def _list_move_endpoints(moves: Sequence[SlotMove], endpoint_of: Mapping[str, En
 
 
 def _validate_plan(
-    fleet: ClientPool, states: NodeStates, plan: ClusterPlan, names: Mapping[str, str], params: Mapping[str, Any]
+    clients: ClientPool, states: NodeStates, plan: ClusterPlan, names: Mapping[str, str], params: Mapping[str, Any]
 ) -> None:
     """Validate the plan before changing anything. Raises OperationError."""
     cluster_planner.reject_moves_to_older_major(plan, states, names)
@@ -303,15 +310,15 @@ def _validate_plan(
     endpoint_of = map_node_endpoints(states)
     loads = []
     for move in moves:
-        source = fleet.get_client(endpoint_of[move.source])
+        source = clients.get_client(endpoint_of[move.source])
         counts = databases.count_slot_keys(source, range(move.first, move.last + 1))
         loads.append((move, sum(sum(numbers.values()) for numbers in counts.values())))
     memory_check.check_target_memory(loads, servers, names)
 
 
-def _await_running_migrations(fleet: ClientPool, endpoints: Sequence[Endpoint], timeout: float) -> None:
+def _await_running_migrations(clients: ClientPool, endpoints: Sequence[Endpoint], timeout: float) -> None:
     """Wait for migrations started by an interrupted run or another tool, because they affect the plan."""
-    replies = fleet.broadcast(endpoints, "INFO", "server")
+    replies = clients.broadcast(endpoints, "INFO", "server")
     versions = {endpoint: parse_server_version(parse_info(reply)) for endpoint, reply in replies.items()}
     supporting = [endpoint for endpoint, version in versions.items() if version >= atomic_migration.FIRST_VERSION]
-    atomic_migration.await_migration_jobs(fleet, supporting, timeout)
+    atomic_migration.await_migration_jobs(clients, supporting, timeout)

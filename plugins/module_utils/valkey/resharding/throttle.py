@@ -51,11 +51,13 @@ class LatencyRegulator:
     max_workers: int
     round_seconds: float
     active_workers: int = field(init=False)
-    round: float = field(init=False)
+    current_round_seconds: float = field(init=False)
 
     def __post_init__(self) -> None:
         self.active_workers = self.max_workers if self.max_p99 is None else 1
-        self.round = self.round_seconds if self.max_p99 is None else min(self.round_seconds, self.max_p99 / 4000)
+        self.current_round_seconds = (
+            self.round_seconds if self.max_p99 is None else min(self.round_seconds, self.max_p99 / 4000)
+        )
 
     def adjust_to_latency(self, p99: float) -> None:
         """Adjust to the latest probe latency, in milliseconds."""
@@ -65,11 +67,11 @@ class LatencyRegulator:
             if self.active_workers > 1:
                 self.active_workers -= 1
             else:
-                self.round = max(MIN_ROUND_SECONDS, self.round / 2)
+                self.current_round_seconds = max(MIN_ROUND_SECONDS, self.current_round_seconds / 2)
         elif p99 < self.max_p99 * HEADROOM_THRESHOLD:
             longest = min(self.round_seconds, self.max_p99 / 2000)
-            if self.round < longest:
-                self.round = min(longest, self.round * GROWTH_FACTOR)
+            if self.current_round_seconds < longest:
+                self.current_round_seconds = min(longest, self.current_round_seconds * GROWTH_FACTOR)
             else:
                 self.active_workers = min(self.max_workers, self.active_workers + 1)
 

@@ -97,7 +97,7 @@ def test_sizes_are_parsed(text, size):
     ],
 )
 def test_equivalent_values_compare_equal(name, requested, live, expected):
-    assert config.is_same_value(name, requested, live) is expected
+    assert config.is_same_setting_value(name, requested, live) is expected
 
 
 def test_plan_separates_runtime_changes_from_restarts():
@@ -232,4 +232,4 @@ def test_moving_nodes_conf_to_its_directory_needs_no_restart(path, restart):
 
 @pytest.mark.parametrize("live", ["Correct horse", "correct  horse"])
 def test_replication_password_is_compared_exactly(live):
-    assert not config.is_same_value("primaryauth", "correct horse", live)
+    assert not config.is_same_setting_value("primaryauth", "correct horse", live)

@@ -217,7 +217,9 @@ def test_too_few_databases_are_rejected(settings, filled, words):
     [desired, _other] = build_instance_configs(settings)
     live = {**DEFAULTS, **desired.settings, "cluster-databases": "16", "cluster-enabled": "yes"}
     found = config_planner.InstanceState(
-        desired.text, directory=True, server=config_planner.RunningServerState("9.1", live, used_databases=filled)
+        desired.text,
+        has_data_directory=True,
+        server=config_planner.RunningServerState("9.1", live, used_databases=filled),
     )
     with pytest.raises(OperationError, match=words) if words else contextlib.nullcontext():
         config_planner.plan_runtime_change(desired, found)

@@ -9,7 +9,7 @@ from dataclasses import replace
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.host.primary_rebalance import (
     InstanceLocation,
     TopologyStability,
-    plan_rebalance,
+    plan_primary_rebalance,
 )
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.placement import count_tolerable_failures
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.slot_ranges import SlotRange
@@ -76,7 +76,7 @@ def test_hosts_converge_on_balanced_primaries(shards: int, hosts: int, data: st.
     view, places = cluster(shards, hosts, data.draw(st.lists(st.booleans(), min_size=shards, max_size=shards)))
     memory, now = TopologyStability(), 0.0
     for _step in range(4 * shards):
-        decision = plan_rebalance(view, places, memory, replicas=1, now=now, quiet=QUIET)
+        decision = plan_primary_rebalance(view, places, memory, replicas=1, now=now, quiet=QUIET)
         memory, now = decision.stability, now + 15
         if decision.promote:
             assert view.nodes_by_id[decision.promote].primary_id == decision.primary
@@ -93,20 +93,20 @@ def test_hosts_converge_on_balanced_primaries(shards: int, hosts: int, data: st.
 
 def test_rebalance_waits_until_the_cluster_is_stable() -> None:
     view, places = build_unbalanced_cluster()
-    first = plan_rebalance(view, places, TopologyStability(), replicas=1, now=100.0, quiet=QUIET)
+    first = plan_primary_rebalance(view, places, TopologyStability(), replicas=1, now=100.0, quiet=QUIET)
     assert (first.promote, first.stability.since) == ("", 100.0)
-    early = plan_rebalance(view, places, first.stability, replicas=1, now=159.0, quiet=QUIET)
+    early = plan_primary_rebalance(view, places, first.stability, replicas=1, now=159.0, quiet=QUIET)
     assert early.promote == ""
     assert "60 s" in early.reason
-    due = plan_rebalance(view, places, early.stability, replicas=1, now=160.0, quiet=QUIET)
+    due = plan_primary_rebalance(view, places, early.stability, replicas=1, now=160.0, quiet=QUIET)
     assert due.promote
 
 
 def test_change_restarts_the_waiting_period() -> None:
     view, places = build_unbalanced_cluster()
     other = ClusterView(tuple(replace(node, epoch=node.epoch + 9) for node in view.nodes))
-    old = plan_rebalance(other, places, TopologyStability(), replicas=1, now=0.0, quiet=QUIET).stability
-    assert plan_rebalance(view, places, old, replicas=1, now=100.0, quiet=QUIET).stability == TopologyStability(
+    old = plan_primary_rebalance(other, places, TopologyStability(), replicas=1, now=0.0, quiet=QUIET).stability
+    assert plan_primary_rebalance(view, places, old, replicas=1, now=100.0, quiet=QUIET).stability == TopologyStability(
         view.topology_digest, 100.0
     )
 
@@ -114,7 +114,7 @@ def test_change_restarts_the_waiting_period() -> None:
 def test_nothing_happens_in_an_unhealthy_cluster() -> None:
     view, places = build_unbalanced_cluster()
     memory = TopologyStability(view.topology_digest, 0.0)
-    assert plan_rebalance(view, places, memory, replicas=1, now=100.0, quiet=QUIET).promote
+    assert plan_primary_rebalance(view, places, memory, replicas=1, now=100.0, quiet=QUIET).promote
     first, *rest = view.nodes
     undeclared = replace(first, id="x", address="198.18.0.99", flags=frozenset({"slave"}), slots=())
     cases = {
@@ -126,14 +126,14 @@ def test_nothing_happens_in_an_unhealthy_cluster() -> None:
         "slots are being moved": ClusterView((replace(first, marks=(SlotMigrationState(1, "importing", "y"),)), *rest)),
     }
     for reason, broken in cases.items():
-        decision = plan_rebalance(broken, places, memory, replicas=1, now=100.0, quiet=QUIET)
+        decision = plan_primary_rebalance(broken, places, memory, replicas=1, now=100.0, quiet=QUIET)
         assert (decision.reason, decision.promote, decision.stability) == (reason, "", TopologyStability())
 
 
 def test_impossible_placement_is_reported() -> None:
     view, places = build_unbalanced_cluster()
     same = {where: InstanceLocation("node1") for where in places}
-    decision = plan_rebalance(
+    decision = plan_primary_rebalance(
         view, same, TopologyStability(view.topology_digest, 0.0), replicas=1, now=100.0, quiet=QUIET
     )
     assert not decision.promote

@@ -10,7 +10,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.errors import
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.connection import Endpoint
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.host import startup_gate
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.host.startup_gate import (
-    DiskState,
+    DataFileState,
     PeerState,
     ShutdownRecord,
 )
@@ -33,9 +33,9 @@ LIVE = ServerInfo((8, 1, 1), "run", "replica", 100, link_up=False, keys=7, repli
 RESTARTED = replace(LIVE, link_down_seconds=-1, offset=0)
 FILES = {"dump.rdb": 90}
 CRASHED, LOST, CLEAN = (
-    DiskState(age=2),
-    DiskState(lost=True),
-    DiskState(age=2, shutdown=ShutdownRecord("x", 100, FILES)),
+    DataFileState(age=2),
+    DataFileState(lost=True),
+    DataFileState(age=2, shutdown=ShutdownRecord("x", 100, FILES)),
 )
 
 
@@ -81,7 +81,7 @@ def test_missing_or_altered_files_count_as_lost(save, files, recorded, lost):
         (replace(LIVE, offset=99), CLEAN, False),
         (replace(LIVE, offset=0, replication_id="later"), CLEAN, True),
         (replace(LIVE, link_down_seconds=3600), CRASHED, False),
-        (replace(LIVE, link_down_seconds=3600), DiskState(age=3600), True),
+        (replace(LIVE, link_down_seconds=3600), DataFileState(age=3600), True),
         (replace(LIVE, link_down_seconds=3600), LOST, True),
         (RESTARTED, CRASHED, False),
         (RESTARTED, LOST, True),

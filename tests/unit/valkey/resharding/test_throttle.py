@@ -50,7 +50,7 @@ def test_a_regulator_stays_in_its_bounds(movers: int, seen: list[float]) -> None
     for p99 in seen:
         regulator.adjust_to_latency(p99)
         assert 1 <= regulator.active_workers <= movers
-        assert MIN_ROUND_SECONDS <= regulator.round <= 0.01
+        assert MIN_ROUND_SECONDS <= regulator.current_round_seconds <= 0.01
 
 
 def test_regulator_backs_off_and_recovers() -> None:
@@ -60,15 +60,15 @@ def test_regulator_backs_off_and_recovers() -> None:
     assert regulator.active_workers == 4
     for _busy in range(20):
         regulator.adjust_to_latency(50.0)
-    assert (regulator.active_workers, regulator.round) == (1, MIN_ROUND_SECONDS)
+    assert (regulator.active_workers, regulator.current_round_seconds) == (1, MIN_ROUND_SECONDS)
     regulator.adjust_to_latency(8.0)
-    assert regulator.round == MIN_ROUND_SECONDS
+    assert regulator.current_round_seconds == MIN_ROUND_SECONDS
 
 
 def test_without_a_limit_nothing_is_regulated() -> None:
     regulator = LatencyRegulator(None, 4, 0.01)
     regulator.adjust_to_latency(1e6)
-    assert (regulator.active_workers, regulator.round) == (4, 0.01)
+    assert (regulator.active_workers, regulator.current_round_seconds) == (4, 0.01)
 
 
 @given(st.lists(st.tuples(st.integers(1, 1000), st.floats(0.0001, 10)), max_size=100))
