@@ -10,3 +10,4 @@ bugfixes:
   - restore_valkey - rolling back a restore with ``restore_existing=flush`` that had failed to back up the existing data no longer deletes that data.
   - restore_valkey - a rollback reports an empty cluster only if it has emptied it, and names the correct backup in check mode.
   - check - a recent backup in another pgBackRest repository, or a recent dump of another database, no longer hides ``backup_overdue``.
+  - check - ``backup_broken`` names the directory to delete if a manifest is unreadable, because such a backup is never pruned.

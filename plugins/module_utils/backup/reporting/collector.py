@@ -22,7 +22,7 @@ from ..scheduling.context import BackupContext
 from ..scheduling.jobs import PREFIX
 from ..storage import backup_catalog, clock, offsite, store
 from ..storage import manifest as manifests
-from ..storage.backup_catalog import BackupAgeLimits, CatalogEntry
+from ..storage.backup_catalog import UNKNOWN_KIND, BackupAgeLimits, CatalogEntry
 from ..storage.verification import VerificationRecord
 from . import metrics as exposed
 
@@ -119,7 +119,7 @@ def build_catalog_entry(backup: store.StoredBackup, repository: str, days: int =
     if backup.manifest is None:
         moment, problem = manifests.parse_timestamp(backup.label.partition("-")[0]), "; ".join(backup.problems)
         location = (backup.label, repository, backup.path)
-        return CatalogEntry(backup.engine, "unknown", *location, moment, moment, 0, good=False, problem=problem)
+        return CatalogEntry(backup.engine, UNKNOWN_KIND, *location, moment, moment, 0, good=False, problem=problem)
     return backup_catalog.build_manifest_entry(
         backup.manifest, repository, backup.path, sha256=backup.sha256, problems=backup.problems, days=days
     )

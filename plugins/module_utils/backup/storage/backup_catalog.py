@@ -14,6 +14,8 @@ from .manifest import Manifest, format_timestamp, parse_timestamp
 from .verification import UPGRADE, VerificationRecord
 
 POSTGRESQL = "postgresql"
+# The kind of a backup whose manifest is missing or unreadable.
+UNKNOWN_KIND = "unknown"
 
 
 @dataclass(frozen=True)
@@ -236,8 +238,18 @@ def _check_engine_backups(
             engine,
             f"{len(bad)} invalid backup(s), including {bad[0].label} in {bad[0].repository}: {bad[0].problem}",
             "no invalid backups",
-            "Leave invalid backups in place. They are pruned automatically once a newer valid backup exists.",
+            _describe_invalid_backup_remedy(bad),
         )
+
+
+def _describe_invalid_backup_remedy(invalid: Sequence[CatalogEntry]) -> str:
+    # Without a manifest, the backup's cluster and series are unknown, so no other backup supersedes it.
+    if unknown := next((entry for entry in invalid if entry.kind == UNKNOWN_KIND), None):
+        return (
+            "Backups without a readable manifest are never pruned. If you cannot repair the manifest, "
+            f"delete the directory {unknown.engine}/{unknown.label} from {unknown.repository} ({unknown.location})."
+        )
+    return "Leave invalid backups in place. They are pruned automatically once a newer valid backup exists."
 
 
 def format_age(span: float) -> str:

@@ -7,10 +7,13 @@ import json
 from dataclasses import replace
 
 import pytest
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup.reporting import collector
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.reporting.metrics import render_metrics
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.storage import (
     backup_catalog,
     manifest,
+    retention,
+    store,
     verification,
 )
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import repository
@@ -94,6 +97,27 @@ def test_backup_is_unverified_until_a_drill_restores_it():
     limits = {"postgresql": backup_catalog.BackupAgeLimits(valid=3 * DAY, verified=7 * DAY)}
     assert rules(limits) == {"backup_unverified", "backup_broken"}
     assert rules(limits, build_verification("20270110-000000F")) == {"backup_broken"}
+
+
+def test_remedy_promises_pruning_only_if_the_manifest_is_readable(tmp_path):
+    def list_remedies(listed):
+        limits = {"logical": backup_catalog.BackupAgeLimits()}
+        return [finding.remedy for finding in backup_catalog.check_backups_per_engine(listed, limits, NOW)]
+
+    directory = tmp_path / "logical/20270101T000000Z-full"
+    directory.mkdir(parents=True)
+    (directory / "manifest.json").write_text("{")
+    [unreadable] = [collector.build_catalog_entry(one, "local") for one in store.list_backups(str(tmp_path), "logical")]
+    [valid] = [entry for entry in entries() if entry.engine == "logical"]
+    damaged = replace(valid, label="20270113T000000Z", end=valid.end - DAY, good=False)
+    listed = [valid, damaged, unreadable]
+
+    assert list(retention.find_expired_backups(listed, retention.RetentionRule(count=1), NOW)) == [damaged.label]
+    [remedy] = list_remedies(listed)
+    assert "never pruned" in remedy
+    assert str(directory) in remedy
+    [remedy] = list_remedies([valid, damaged])
+    assert "pruned automatically" in remedy
 
 
 def test_verification_in_another_repository_is_ignored():
