@@ -175,7 +175,7 @@ RECONNECT_SECONDS = 1.0
 
 
 class SwitchoverRequestThread(threading.Thread):
-    """Sends POST /switchover in the background, because the response can lag by a second. Sets `answer` or `error`."""
+    """Sends POST /switchover in the background, because the response can lag by a second. Sets `response` or `error`."""
 
     def __init__(self, client: PatroniClient, chosen: SwitchoverPlan, timeout: float) -> None:
         super().__init__(daemon=True)

@@ -33,7 +33,7 @@ class DesiredUser:
 
 @dataclass(frozen=True)
 class AuthState:
-    """Actual authentication state. users maps names to roles; known_passwords lists users whose desired password works."""
+    """Actual authentication state. users maps names to roles. Passwords are checked against the desired ones."""
 
     is_enabled: bool = False
     users: Mapping[str, tuple[str, ...]] = field(default_factory=dict)

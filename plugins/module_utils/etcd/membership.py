@@ -21,7 +21,7 @@ class DesiredMember:
     state: `joined` (registered, so its server can start), `voting` (counts toward quorum), `moved` (registered at peer_url,
         regardless of its previous URL) or `absent`.
     has_data: whether the host has member data, or None if unknown.
-    spare: number of voter failures the cluster must still tolerate after a removal.
+    fault_tolerance: number of voter failures the cluster must still tolerate after a removal.
     """
 
     name: str

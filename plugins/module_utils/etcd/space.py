@@ -31,7 +31,7 @@ def has_nospace_alarm(cluster: EtcdCluster) -> bool:
 
 
 def find_oversized_members(cluster: EtcdCluster, quota: int) -> tuple[str, ...]:
-    """Return the members whose database exceeds QUOTA_SHARE of the quota, which is in bytes."""
+    """Return the members whose database exceeds MAX_QUOTA_USAGE of the quota, which is in bytes."""
     return tuple(
         m.label for m in cluster.members if m.status is not None and m.status.db_size > quota * MAX_QUOTA_USAGE
     )

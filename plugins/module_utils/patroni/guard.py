@@ -21,7 +21,7 @@ HOUR = 3600.0
 class HealthThresholds:
     """Guard thresholds.
 
-    failures: number of consecutive failed checks after which a subject is unhealthy.
+    max_consecutive_failures: number of failed checks after which a subject is unhealthy.
     rejoin_delay: seconds a host must stay healthy before rejoining, doubled for each additional step-down in the last hour.
     """
 

@@ -41,7 +41,7 @@ def get_default_thresholds():
 
 
 def build_argument_spec():
-    """Return the argument spec for the check. Threshold defaults come from Thresholds."""
+    """Return the argument spec for the check. Threshold defaults come from ReplicationThresholds."""
     member = {
         "name": {"type": "str", "required": True},
         "host": {"type": "str", "required": True},
@@ -100,7 +100,7 @@ def run_replication_check(params):
 
 
 def parse_thresholds(params):
-    """Build Thresholds from the parameters. Raises ValueError if a critical threshold is below the warning threshold."""
+    """Build the thresholds from the parameters. Raises ValueError if a critical threshold is below the warning threshold."""
     pairs = {name: (params[f"{name}_warning"], params[f"{name}_critical"]) for name in THRESHOLD_TYPES}
     for name, (warning, critical) in pairs.items():
         if critical < warning:

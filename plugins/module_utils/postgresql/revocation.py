@@ -93,7 +93,7 @@ class DeclaredRolesAndDatabases:
 
 @dataclass
 class RevocationPolicy:
-    """Split revocations into approved ones and those `pending` operator confirmation. Roles in `spared` are exempt."""
+    """Split revocations into approved ones and those that await operator confirmation. Roles in `exempt_roles` are skipped."""
 
     recorded_scopes: frozenset[ManagedScope]
     is_confirmed: bool
