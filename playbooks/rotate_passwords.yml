@@ -14,16 +14,48 @@
 - name: Acquire the run lock
   ansible.builtin.import_playbook: _common/lock.yml
 
-- name: Prepare new passwords while a host is down
-  ansible.builtin.import_playbook: _rotate_passwords/prepare.yml
+- name: Check the preconditions
+  ansible.builtin.import_playbook: _common/preconditions.yml
+  vars:
+    __action: reconfigure
+  when: groups['__left_out'] is not defined
+  tags: [postgresql]
 
 - name: Rotate the PostgreSQL, PgBouncer and etcd passwords
-  ansible.builtin.import_playbook: _rotate_passwords/postgresql.yml
-  when: groups['__left_out'] is not defined
+  hosts: "postgresql:etcd:balancer:backup{{ ':!__left_out' if '__left_out' in groups else '' }}"
+  gather_facts: false
+  strategy: ansible.builtin.linear
+  become: true
+  any_errors_fatal: true
+  tags: [postgresql]
+  vars:
+    __operation: rotate_postgresql_passwords
+  tasks:
+    - name: Gather facts
+      ansible.builtin.import_role:
+        name: holdfast.persistence.cluster
+        rolespec_validate: false
+
+    - name: Run the operation
+      ansible.builtin.import_tasks: _operation/tasks/main.yml
 
 - name: Rotate the Valkey passwords
-  ansible.builtin.import_playbook: _rotate_passwords/valkey.yml
-  when: groups['__left_out'] is not defined
+  hosts: "valkey:balancer:postgresql:backup{{ ':!__left_out' if '__left_out' in groups else '' }}"
+  gather_facts: false
+  strategy: ansible.builtin.linear
+  become: true
+  any_errors_fatal: true
+  tags: [valkey]
+  vars:
+    __operation: rotate_valkey_passwords
+  tasks:
+    - name: Gather facts
+      ansible.builtin.import_role:
+        name: holdfast.persistence.cluster
+        rolespec_validate: false
+
+    - name: Run the operation
+      ansible.builtin.import_tasks: _operation/tasks/main.yml
 
 - name: Update the monitoring credentials
   ansible.builtin.import_playbook: _site/monitoring.yml

@@ -16,7 +16,7 @@ from ..module_utils.errors import OperationError
 from ..module_utils.host.files.content import fsync_path, replace_file
 from ..modules._password_rotation import DOCUMENTATION
 from ..plugin_utils.arguments import parse_argument_spec
-from ..plugin_utils.operations import password_rotation
+from ..plugin_utils.secrets import rotation
 from ..plugin_utils.secrets.resolver import SecretResolver, read_or_create_secret
 
 
@@ -38,7 +38,7 @@ class ActionModule(ActionBase):
                 require_strong_password(
                     {**given, **{str(path): read_secret_file(path).strip() for path in new if path.name in files}}
                 )
-            changes, notice = password_rotation.plan_secret_file_changes(
+            changes, notice = rotation.plan_secret_file_changes(
                 options["step"], names, engine.get("secrets_to_rotate", names), files
             )
             for change in () if self._task.check_mode else changes:
@@ -57,7 +57,7 @@ def read_secret_file(path):
 
 def require_strong_password(passwords):
     """Raise OperationError if a password is weak."""
-    if weak := password_rotation.list_weak_passwords(passwords):
+    if weak := rotation.list_weak_passwords(passwords):
         raise OperationError(
             f"Nothing was changed. {'; '.join(weak)}",
             "Use a stronger password, or delete the file to have one generated.",

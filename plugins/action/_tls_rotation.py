@@ -7,12 +7,14 @@
 from __future__ import annotations
 
 import datetime
+import os
 
 from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
 
 from ..module_utils.errors import AggregateError, OperationError
-from ..modules._tls_rotation import ARGUMENTS
+from ..modules._tls_rotation import DOCUMENTATION
+from ..plugin_utils.arguments import parse_argument_spec
 from ..plugin_utils.tls.certificates import IMPORT_ERROR
 from ..plugin_utils.tls.rotation import CertificateRotation
 
@@ -28,14 +30,15 @@ class ActionModule(ActionBase):
             raise AnsibleActionFail(
                 f"Cannot manage certificates: {IMPORT_ERROR}. Install the cryptography Python package (42 or later) on the controller."
             )
-        _checked, params = self.validate_argument_spec(ARGUMENTS)
-        now = datetime.datetime.now(datetime.UTC)
-        rotation = CertificateRotation(
-            params["directory"], params["organization"], now, params["ca_days"], self._task.check_mode
-        )
+        _checked, params = self.validate_argument_spec(parse_argument_spec(DOCUMENTATION))
+        now, plan = datetime.datetime.now(datetime.UTC), task_vars["cluster_plan"]
+        directory = os.path.expanduser(os.path.expandvars(plan["tls"]["dir"]))
+        rotation = CertificateRotation(directory, plan["name"], now, int(plan["tls"]["ca_days"]), self._task.check_mode)
         try:
             outcome = (
-                rotation.mark_step_verified(params["step"]) if params["proven"] else rotation.start_step(params["step"])
+                rotation.mark_step_verified(params["step"])
+                if params["verified"]
+                else rotation.start_step(params["step"])
             )
         except AggregateError as error:
             raise AnsibleActionFail("certificates: " + "\n".join(error.problems)) from None

@@ -19,6 +19,7 @@ from typing import Any, ClassVar
 
 import jinja2
 from ansible_collections.holdfast.persistence.plugins.module_utils.errors import OperationError
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import secrets
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations import framework
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations.framework import (
     Context,
@@ -113,6 +114,13 @@ class Simulation:
 
     def suppress_alerts(self, host: str, arguments: Values) -> None:
         """Alerts do not affect the hosts."""
+
+    def apply_roles(self, host: str, variables: Values) -> None:
+        """Call the method `apply_ROLE` for each role, with the name of the task file and the step's variables."""
+        for role in variables["roles"]:
+            assert (ROOT / "roles" / role["name"] / "tasks" / role["tasks_from"]).is_file(), role
+            getattr(self, f"apply_{role['name']}")(host, {**variables, **role})
+            self.allow_interruption()
 
     def allow_interruption(self) -> None:
         """Raise the fault if it is due."""
@@ -240,7 +248,7 @@ def _assert_options(name: str, options: Values, arguments: Values) -> None:
             assert set(value if isinstance(value, list) else [value]) <= set(option["choices"]), (
                 f"{name}.{key}: {value}"
             )
-        if isinstance(value, dict) and "suboptions" in option:
+        if isinstance(value, dict) and secrets.KEY not in value and "suboptions" in option:
             _assert_options(f"{name}.{key}", option["suboptions"], value)
 
 

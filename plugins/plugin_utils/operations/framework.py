@@ -39,9 +39,9 @@ class Context:
         """Return the hosts of a group, without those in cluster_hosts_down."""
         return [name for name in self.groups.get(group, ()) if name not in self.groups.get("__left_out", ())]
 
-    def list_play_hosts(self, group: str) -> list[str]:
-        """Return the hosts of a group that can run a step. --limit or an earlier failure may have excluded others."""
-        return [name for name in self.hosts if name in self.groups.get(group, ())]
+    def list_play_hosts(self, *groups: str) -> list[str]:
+        """Return the hosts of these groups that can run a step. --limit or an earlier failure may have excluded others."""
+        return [name for name in self.hosts if any(name in self.groups.get(group, ()) for group in groups)]
 
     @property
     def managed_hosts(self) -> list[str]:

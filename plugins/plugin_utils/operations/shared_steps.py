@@ -6,11 +6,24 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from .framework import StepHost, Task, Tasks, Values, step
+from .framework import Step, StepHost, Task, Tasks, Values, step
 
 SUPPRESS_PRIMARY_ALERTS = Task("_suppress_alerts", {"services": ["primary", "patroni.service"]})
 RESTORE_PRIMARY_ALERTS = Task("_suppress_alerts", {**SUPPRESS_PRIMARY_ALERTS.arguments, "state": "ended"})
 START_PATRONI = Task("_service", {"units": [{"name": "patroni.service", "enabled": True}]})
+
+
+def apply_roles(name: str, hosts: Sequence[str], *roles: str, reloads: bool = True) -> Step:
+    """Return the step that applies roles in order, each given as ROLE or ROLE/TASK_FILE, unless the host's plan disables it.
+
+    With reloads=False, Patroni's and PgBouncer's files are only written.
+    """
+    entries = [
+        {"name": role, "tasks_from": f"{tasks or 'main'}.yml"}
+        for role, _slash, tasks in (entry.partition("/") for entry in roles)
+    ]
+    variables = {"roles": entries, "reloads": reloads}
+    return Step(name, hosts, task_file="_common/tasks/apply_roles.yml", variables=variables)
 
 
 def build_pool_state_task(host: StepHost, state: str, **arguments: Any) -> Task:

@@ -3,9 +3,6 @@
 - name: users | Manage users and permissions, and enable authentication
   holdfast.persistence.etcd_auth:
     wait_timeout: "{{ cluster_plan.etcd.restart_timeout }}"
-    # The temporary user of a rotation is removed as soon as Patroni no longer logs in with it.
-    absent_users: >-
-      {{ ['patroni-rotating'] if __etcd_rotated | default(false) else lookup('holdfast.persistence._secret_value', cluster_plan.etcd.access.absent_users) }}
   module_defaults:
     group/holdfast.persistence.etcd: "{{ lookup('holdfast.persistence._secret_value', cluster_plan.etcd.connection) }}"
     holdfast.persistence.etcd_auth: "{{ lookup('holdfast.persistence._secret_value', cluster_plan.etcd.access) }}"

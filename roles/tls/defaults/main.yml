@@ -11,5 +11,4 @@ tls_days: 365
 tls_client_days: 0
 tls_renew_days: 30
 tls_ca_days: 3650
-tls_rotation_step: leaves
 tls_check_timeout: 30

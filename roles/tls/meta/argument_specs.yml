@@ -86,11 +86,6 @@ argument_specs:
         type: int
         default: 3650
         description: Validity period of a new CA, in days.
-      tls_rotation_step:
-        type: str
-        choices: [leaves, begin, switch, finish]
-        default: leaves
-        description: Rotation step to perform. Used only by C(rotate_certificates.yml).
       tls_check_timeout:
         type: int
         default: 30

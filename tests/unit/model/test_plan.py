@@ -41,8 +41,6 @@ WITH_SECRETS: dict[str, Any] = {
     "monitoring_webhooks": [f"https://example.net/{SECRET}"],
     "monitoring_watchdog_url": f"https://example.net/{SECRET}",
 }
-# A playbook passes these to one of a role's task files.
-PARAMETERS = {"tls_rotation_step"}
 SOURCES = sorted(
     path
     for pattern in ("roles/*/tasks/*.yml", "roles/*/templates/*", "roles/*/vars/*.yml", "playbooks/**/*.yml")
@@ -78,9 +76,7 @@ def test_every_part_of_the_plan_that_a_file_reads_exists() -> None:
 def test_role_reads_only_the_plan_and_its_own_variables(role: str) -> None:
     """Only the model evaluates inventory variables, and private variables stay in their role."""
     others = "|".join(role_specs.load_options_by_role().keys() - {role})
-    inventory = "|".join(
-        name for options in role_specs.load_options_by_role().values() for name in options if name not in PARAMETERS
-    )
+    inventory = "|".join(name for options in role_specs.load_options_by_role().values() for name in options)
     expressions = [
         re.sub(r"'[^']*'", "", text)
         for path in SOURCES

@@ -7,7 +7,7 @@ import itertools
 
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.errors import OperationError
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations.password_rotation import (
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.secrets.rotation import (
     list_weak_passwords,
     plan_secret_file_changes,
 )

@@ -97,6 +97,8 @@ def _simulate_stage(operation: str, stage: str) -> list[Task]:
         if step.task_file.endswith("/remove_roles.yml"):
             roles = step.variables["roles"]
             actions = [{"ansible.builtin.include_role": {"name": role, "tasks_from": "remove.yml"}} for role in roles]
+        elif step.task_file.endswith("/apply_roles.yml"):
+            actions = [{"ansible.builtin.include_role": role} for role in step.variables["roles"]]
         found += [{"name": step.name, "vars": {}, "throttle": len(step.hosts), **one} for one in actions]
     return found
 

@@ -17,11 +17,9 @@ from ansible.vars.hostvars import HostVars
 from ansible.vars.manager import VariableManager
 from ansible_collections.holdfast.persistence.plugins.action import _playbook_spec, _preflight
 from ansible_collections.holdfast.persistence.plugins.module_utils.errors import OperationError
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations.password_rotation import (
-    list_weak_passwords,
-)
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.playbook_spec.specification import parse_spec
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight import validation
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.secrets.rotation import list_weak_passwords
 from support.yaml_files import read_yaml
 
 ROOT = Path(__file__).resolve().parents[3]
