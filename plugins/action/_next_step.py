@@ -19,6 +19,7 @@ from ..plugin_utils.arguments import parse_argument_spec
 from ..plugin_utils.builtin_types import to_builtin
 from ..plugin_utils.operations.framework import OperatorMessage, Stage, Step, VariableQuery, get_request_name
 from ..plugin_utils.operations.journal import Journal
+from ..plugin_utils.secret_references import reject_secret_references
 
 ARGUMENTS = parse_argument_spec(DOCUMENTATION)
 PLAYBOOKS = Path(__file__).resolve().parents[2] / "playbooks"
@@ -92,6 +93,8 @@ class ActionModule(ActionBase):
             if isinstance(request, VariableQuery):
                 hosts = {host: get_untemplated_vars(task_vars["hostvars"], host) for host in task_vars["groups"]["all"]}
                 answer = {host: to_builtin(own[request.name]) for host, own in hosts.items() if request.name in own}
+                if request.name != "cluster_plan":
+                    reject_secret_references(answer, f"The variable {request.name}")
             elif isinstance(request, OperatorMessage):
                 result["msg"] = content = to_builtin(request.content)
                 result["changed"] |= request.announces_change and self._task.check_mode

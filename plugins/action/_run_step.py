@@ -18,10 +18,10 @@ from ..plugin_utils.ansible_adapter.actions import run_action
 from ..plugin_utils.ansible_adapter.workers import get_main_pid
 from ..plugin_utils.arguments import parse_argument_spec
 from ..plugin_utils.builtin_types import to_builtin
-from ..plugin_utils.model.secrets import KEY
 from ..plugin_utils.operations.framework import JsonArgument, StepHost
 from ..plugin_utils.operations.journal import Journal
 from ..plugin_utils.run_state import require_lease
+from ..plugin_utils.secret_references import reject_secret_references
 from ..plugin_utils.secrets.resolver import SecretResolver
 
 ARGUMENTS = parse_argument_spec(DOCUMENTATION)
@@ -47,9 +47,10 @@ class ActionModule(ActionBase):
             if merged.get("failed"):
                 return merged
         result = {key: value for key, value in merged.items() if not key.startswith(ANSIBLE_KEYS)}
-        # Results become arguments of later tasks, so a forged reference would send any file on the controller to the host.
-        if f'"{KEY}":' in json.dumps(result, default=str):
-            raise AnsibleActionFail(f"The result from {host} was rejected because it contains the reserved key {KEY}.")
+        try:
+            reject_secret_references(result, f"The result from {host}")
+        except OperationError as error:
+            raise AnsibleActionFail(f"{error}.") from None
         journal.record_result(host, result)
         return merged
 

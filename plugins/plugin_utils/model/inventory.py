@@ -12,6 +12,7 @@ from ...module_utils.errors import OperationError
 from ...module_utils.host.apt.availability import UnavailablePackage
 from ..ansible_adapter.variables import get_untemplated_vars
 from ..builtin_types import to_builtin
+from ..secret_references import reject_secret_references
 from .cluster import Cluster, ClusterHost, Groups
 from .facts import (
     Filesystem,
@@ -27,7 +28,8 @@ from .variables import PROBE, READ_ONLY, VariableError, Variables
 
 
 def parse_facts(probe: Mapping[str, Any]) -> HostFacts:
-    """Return the facts in a result of the _host_probe module."""
+    """Return the facts in a result of the _host_probe module. Raises OperationError."""
+    reject_secret_references(probe, "The result of a host's probe")
     clock = probe.get("clock")
     return HostFacts(
         release=probe["os"]["codename"],

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""References that represent secrets in a plan. The `reveal` lookup resolves them at the point of use. No I/O.
+"""References that represent secrets in a plan. The `_secret_value` lookup resolves them at the point of use. No I/O.
 
 A reference also describes the state of the secrets directory, which a password rotation changes during a run:
 NAME is the current password, NAME.next the new one, and NAME.previous the old one.
@@ -7,10 +7,11 @@ NAME is the current password, NAME.next the new one, and NAME.previous the old o
 
 from __future__ import annotations
 
+from ..secret_references import REFERENCE_KEY
 from .cluster import Section
 from .schema import User
 
-KEY = "__reference"
+KEY = REFERENCE_KEY
 
 
 def build_variable_ref(name: str, *path: str, default: object = None) -> Section:

@@ -12,6 +12,7 @@ from ansible.template import Templar
 
 from ...module_utils.errors import OperationError
 from ..builtin_types import to_builtin
+from ..secret_references import REFERENCE_KEY, has_secret_reference
 from . import role_specs
 from .schema import Document
 
@@ -75,6 +76,10 @@ class Variables:
         if type(value) in (bool, int, float, str):
             return value
         try:
-            return to_builtin(self._templar.template(value))
+            value = to_builtin(self._templar.template(value))
         except (AnsibleError, TypeError, ValueError) as error:
             raise VariableError(name, (str(error).strip().splitlines() or [type(error).__name__])[0]) from error
+        # The collection has put the references in these two.
+        if name not in (PLAN, "__options") and has_secret_reference(value):
+            raise VariableError(name, f"it contains the reserved key {REFERENCE_KEY}")
+        return value

@@ -13,6 +13,7 @@ from ...module_utils.errors import AggregateError, OperationError
 from ..grammar.matching import find_violations
 from ..grammar.table import OPTIONS
 from ..model import secrets
+from ..secret_references import reject_secret_references
 
 # The keys that ArgumentSpecValidator supports. All other keys are documentation.
 _VALIDATOR_KEYS = ("type", "elements", "choices", "required")
@@ -41,6 +42,8 @@ def convert_option(name: str, value: Any, option: Option) -> Any:
     result = ArgumentSpecValidator({name: _to_argument_spec(option)}).validate({name: _parse_flow_yaml(value, option)})
     if result.error_messages:
         raise OperationError(f"{name} is {value!r}. Expected {describe_allowed_values(option)}")
+    # Text can have become a mapping.
+    reject_secret_references(result.validated_parameters, name)
     return result.validated_parameters[name]
 
 

@@ -184,6 +184,15 @@ def test_host_cannot_request_a_secret_through_its_result(run: Run, tmp_path: Pat
     assert "contains the reserved key __reference" in done.stdout
 
 
+def test_host_cannot_request_a_secret_through_a_registered_variable(run: Run, tmp_path: Path) -> None:
+    play = build_play("a")
+    play["tasks"].insert(0, {"ansible.builtin.set_fact": {"status": {"leader": {"__reference": "secret_names"}}}})
+    (tmp_path / "log").touch()
+    done, lines = run("def run(context):\n    yield VariableQuery('status')\n    yield log(['a'], 'never')", play)
+    assert (done.returncode, lines) == (2, [])
+    assert "The variable status was rejected" in done.stdout
+
+
 def test_step_stops_between_tasks_when_the_lock_is_lost(run: Run) -> None:
     play = build_play("a")
     # Loading the action installs the hooks.
