@@ -63,8 +63,7 @@ class ActionModule(RemoteAction):
         # No certificates are issued here, so their validity period is irrelevant.
         options = IssuanceOptions(params["organization"], now, 0, 0, params["ca_days"])
         try:
-            found = extract_secrets(files, params["valkey_users"])
-            found.update({f"postgresql_user_{name}": verifier for name, verifier in answer["verifiers"].items()})
+            found = extract_secrets(files, params["valkey_users"], answer["verifiers"].items())
             written = store_missing_secrets(params["directory"], found, check_mode)
             if "ca.crt" in pems and not check_mode:
                 names = recover_tls_directory(params["tls_dir"], task_vars["inventory_hostname"], pems, options)

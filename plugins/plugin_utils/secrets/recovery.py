@@ -45,11 +45,13 @@ def is_same_secret(stored: str, found: str) -> bool:
     )
 
 
-def extract_secrets(files: Mapping[str, str], valkey_users: Iterable[str] = ()) -> dict[str, str]:
+def extract_secrets(
+    files: Mapping[str, str], valkey_users: Iterable[str] = (), verifiers: Iterable[tuple[str, str]] = ()
+) -> dict[str, str]:
     """Return the secrets found in a host's files.
 
     files maps paths to contents. valkey_users lists the users whose passwords are stored on the controller.
-    Raises OperationError if a secret's name is not a valid file name.
+    verifiers has the names and verifiers of PostgreSQL users. Raises OperationError if a secret's name is not a valid file name.
     """
     users = frozenset(valkey_users)
     readers: dict[str, Callable[[str], Pairs]] = {
@@ -64,7 +66,7 @@ def extract_secrets(files: Mapping[str, str], valkey_users: Iterable[str] = ()) 
         EXPORTER: lambda text: (("valkey_monitor", password) for password in json.loads(text).values()),
         VALKEY_USERS: lambda text: _parse_valkey_user_hashes(text, users),
     }
-    found: dict[str, str] = {}
+    found = {f"postgresql_user_{name}": verifier for name, verifier in verifiers}
     for path, text in files.items():
         read = _parse_valkey_secrets if VALKEY.fullmatch(path) else readers.get(path)
         found.update({name: str(value) for name, value in (read(text) if read else ()) if value})

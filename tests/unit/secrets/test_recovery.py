@@ -134,3 +134,9 @@ def test_host_cannot_write_files_outside_the_directory() -> None:
 def test_controller_password_matches_the_form_stored_on_a_host(found: str) -> None:
     assert is_same_secret("abc", found) and is_same_secret(found, found)
     assert not is_same_secret("abd", found)
+
+
+def test_user_name_from_a_host_cannot_leave_the_secrets_directory() -> None:
+    assert extract_secrets({}, verifiers=[("orders", "SCRAM")]) == {"postgresql_user_orders": "SCRAM"}
+    with pytest.raises(OperationError, match="not a valid file name"):
+        extract_secrets({}, verifiers=[("x/../../.ssh/authorized_keys", "key")])
