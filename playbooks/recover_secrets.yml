@@ -31,14 +31,6 @@
 
     - name: Copy missing secrets and certificates to the controller
       holdfast.persistence._secrets_recovery:
-        directory: "{{ cluster_plan.secrets_dir }}"
-        tls_dir: "{{ cluster_plan.tls.dir }}"
-        host_tls_dir: "{{ cluster_plan.tls_dir }}"
-        organization: "{{ cluster_plan.name }}"
-        ca_days: "{{ cluster_plan.tls.ca_days }}"
-        postgresql_port: "{{ cluster_plan.ports.postgresql }}"
-        postgresql_users: "{{ cluster_plan.patroni.generated_users }}"
-        valkey_users: "{{ cluster_plan.valkey.generated_users }}"
       register: __recovered
       # Run serially to detect hosts with conflicting secrets, for example after an interrupted rotation.
       throttle: 1

@@ -38,8 +38,6 @@ VERIFIER = re.compile(r"SCRAM-SHA-256\$|#[0-9a-f]{64}\Z")
 class ActionModule(RemoteAction):
     """Tests the logins from the task's host and writes the files on the controller."""
 
-    TRANSFERS_FILES = False
-
     def run(self, tmp=None, task_vars=None):
         """Return `changed_paths` and `directories`. Nothing is written if a login fails."""
         super().run(tmp, task_vars)

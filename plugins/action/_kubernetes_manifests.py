@@ -25,7 +25,8 @@ from ..plugin_utils.model.facts import HostFacts
 from ..plugin_utils.model.inventory import load_cluster
 from ..plugin_utils.remote_action import RemoteAction
 from ..plugin_utils.secrets import resolver
-from ..plugin_utils.tls.certificates import IMPORT_ERROR, DesiredCertificate
+from ..plugin_utils.tls.action_support import require_cryptography
+from ..plugin_utils.tls.certificates import DesiredCertificate
 from ..plugin_utils.tls.store import CertificateStore, IssuanceOptions, read_if_exists
 
 HOST = "kubernetes"
@@ -35,15 +36,10 @@ CLIENT = "kubernetes"
 class ActionModule(RemoteAction):
     """Writes files on the controller. The task must be delegated to localhost."""
 
-    TRANSFERS_FILES = False
-
     def run(self, tmp=None, task_vars=None):
         """Render the manifests and write changed files. Return `directory`, `changed_paths` and `stale`."""
         super().run(tmp, task_vars)
-        if IMPORT_ERROR is not None:
-            raise AnsibleActionFail(
-                f"Cannot manage certificates: {IMPORT_ERROR}. Install the cryptography Python package (42 or later) on the controller."
-            )
+        require_cryptography()
         _spec, arguments = self.validate_argument_spec(parse_argument_spec(DOCUMENTATION))
         try:
             builder = DeploymentBuilder(self._loader, task_vars, arguments["options"]["kubernetes_release"])

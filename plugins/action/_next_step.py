@@ -30,7 +30,6 @@ MAX_DEPTH = 8
 class ActionModule(ActionBase):
     """Runs once for all hosts, on the controller."""
 
-    TRANSFERS_FILES = False
     _requires_connection = False
 
     def run(self, tmp=None, task_vars=None):

@@ -13,7 +13,7 @@ from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
 
 from ..module_utils.errors import OperationError
-from ..module_utils.host.files.content import fsync_path, replace_file
+from ..module_utils.host.files.content import fsync_path, read_text, replace_file
 from ..modules._password_rotation import DOCUMENTATION
 from ..plugin_utils.arguments import parse_argument_spec
 from ..plugin_utils.secrets import rotation
@@ -36,7 +36,7 @@ class ActionModule(ActionBase):
                 given = SecretResolver(self._loader, task_vars).resolve_refs(engine.get("given_passwords", {}))
                 new = (directory / f"{name}.next" for name in names)
                 require_strong_password(
-                    {**given, **{str(path): read_secret_file(path).strip() for path in new if path.name in files}}
+                    {**given, **{str(path): read_text(str(path)).strip() for path in new if path.name in files}}
                 )
             changes, notice = rotation.plan_secret_file_changes(
                 options["step"], names, engine.get("secrets_to_rotate", names), files
@@ -48,11 +48,6 @@ class ActionModule(ActionBase):
         if notice:
             Display().display(notice)
         return {**result, "changed": bool(changes), "changes": [f"{one.verb} {one.target}" for one in changes]}
-
-
-def read_secret_file(path):
-    """Return the contents of a secret file."""
-    return path.read_text(encoding="utf-8")
 
 
 def require_strong_password(passwords):
@@ -70,7 +65,7 @@ def apply_file_change(change, directory):
     if change.verb == "generate":
         read_or_create_secret(str(directory), change.target)
     elif change.verb == "copy":
-        replace_file(str(target), read_secret_file(source), mode=0o600)
+        replace_file(str(target), source.read_text(encoding="utf-8"), mode=0o600)
     elif change.verb == "move":
         source.replace(target)
     else:

@@ -44,7 +44,6 @@ atexit.register(lambda: payload_cache.locate_payload_cache().save())
 class ActionModule(ActionBase):
     """Read-only action that runs on the controller without a connection."""
 
-    TRANSFERS_FILES = False
     _requires_connection = False
 
     def run(self, tmp=None, task_vars=None):

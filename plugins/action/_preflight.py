@@ -39,7 +39,6 @@ TAGS = {"etcd": "etcd", "postgresql": "patroni", "balancer": "balancer", "valkey
 class ActionModule(ActionBase):
     """Read-only action that runs on the controller without a connection."""
 
-    TRANSFERS_FILES = False
     _requires_connection = False
 
     def run(self, tmp=None, task_vars=None):

@@ -27,7 +27,6 @@ PRELOADED = (resolver, role_specs.load_defaults(), role_specs.load_role_vars(), 
 class ActionModule(ActionBase):
     """Runs on the controller, without a connection."""
 
-    TRANSFERS_FILES = False
     _requires_connection = False
 
     def run(self, tmp=None, task_vars=None):

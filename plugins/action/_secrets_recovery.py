@@ -6,18 +6,18 @@
 
 from __future__ import annotations
 
-import datetime
 import os
 
 from ansible.errors import AnsibleActionFail
+from ansible.module_utils.common.validation import check_type_path
 
 from ..module_utils.errors import OperationError
-from ..modules._secrets_recovery import ARGUMENTS
 from ..plugin_utils.ansible_adapter.actions import hide_module_output
 from ..plugin_utils.remote_action import RemoteAction
 from ..plugin_utils.secrets.recovery import extract_secrets, is_same_secret
+from ..plugin_utils.tls.action_support import build_issuance_options
 from ..plugin_utils.tls.recovery import recover_tls_directory
-from ..plugin_utils.tls.store import IssuanceOptions, read_if_exists, write_atomically
+from ..plugin_utils.tls.store import read_if_exists, write_atomically
 
 
 def store_missing_secrets(directory: str, found: dict[str, str], check_mode: bool) -> list[str]:
@@ -44,29 +44,27 @@ def store_missing_secrets(directory: str, found: dict[str, str], check_mode: boo
 class ActionModule(RemoteAction):
     """Recovers the secrets stored on one host."""
 
-    TRANSFERS_FILES = False
-    _requires_connection = True
-
     def run(self, tmp=None, task_vars=None):
         result = super().run(tmp, task_vars)
-        _checked, params = self.validate_argument_spec(ARGUMENTS)
+        plan = task_vars["cluster_plan"]
+        arguments = {
+            "tls_dir": plan["tls_dir"],
+            "postgresql_port": plan["ports"]["postgresql"],
+            "postgresql_users": list(plan["patroni"]["generated_users"]),
+        }
         # The module output contains secrets, but the task result does not.
         hide_module_output(self)
-        answer = self._execute_module(
-            module_name="holdfast.persistence._secrets_recovery", module_args=self._task.args, task_vars=task_vars
-        )
+        answer = self._execute_module("holdfast.persistence._secrets_recovery", arguments, task_vars=task_vars)
         if answer.get("failed"):
             return answer
         files, check_mode = answer["files"], self._task.check_mode
-        pems = {os.path.basename(path): text for path, text in files.items() if path.startswith(params["host_tls_dir"])}
-        now = datetime.datetime.now(datetime.UTC)
-        # No certificates are issued here, so their validity period is irrelevant.
-        options = IssuanceOptions(params["organization"], now, 0, 0, params["ca_days"])
+        pems = {os.path.basename(path): text for path, text in files.items() if path.startswith(plan["tls_dir"])}
         try:
-            found = extract_secrets(files, params["valkey_users"], answer["verifiers"].items())
-            written = store_missing_secrets(params["directory"], found, check_mode)
+            found = extract_secrets(files, plan["valkey"]["generated_users"], answer["verifiers"].items())
+            written = store_missing_secrets(check_type_path(plan["secrets_dir"]), found, check_mode)
             if "ca.crt" in pems and not check_mode:
-                names = recover_tls_directory(params["tls_dir"], task_vars["inventory_hostname"], pems, options)
+                directory, options = check_type_path(plan["tls"]["dir"]), build_issuance_options(plan)
+                names = recover_tls_directory(directory, task_vars["inventory_hostname"], pems, options)
                 written += [f"tls/{name}" for name in names]
         except (OperationError, OSError) as error:
             raise AnsibleActionFail(f"secrets_recovery: {error}") from None

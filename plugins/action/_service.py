@@ -30,8 +30,6 @@ ARGUMENTS = parse_argument_spec(DOCUMENTATION)
 class ActionModule(ServiceDeployAction):
     """Prepares everything on the controller, so that the host runs one module."""
 
-    TRANSFERS_FILES = False
-
     def run(self, tmp=None, task_vars=None):
         super().run(tmp, task_vars)
         _spec, options = self.validate_argument_spec(ARGUMENTS)

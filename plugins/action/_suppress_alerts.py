@@ -21,7 +21,6 @@ ARGUMENTS = parse_argument_spec(DOCUMENTATION)
 class ActionModule(ActionBase):
     """Runs on the controller without a connection."""
 
-    TRANSFERS_FILES = False
     _requires_connection = False
 
     def run(self, tmp=None, task_vars=None):

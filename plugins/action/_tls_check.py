@@ -8,11 +8,8 @@ from __future__ import annotations
 
 import datetime
 
-from ansible.errors import AnsibleActionFail
-
-from ..module_utils.errors import AggregateError, OperationError
 from ..plugin_utils.remote_action import RemoteAction
-from ..plugin_utils.tls.certificates import IMPORT_ERROR
+from ..plugin_utils.tls.action_support import report_certificate_errors
 from ..plugin_utils.tls.rotation import issue_probe_certificates
 
 
@@ -24,19 +21,11 @@ class ActionModule(RemoteAction):
         arguments = dict(self._task.args)
         directory, organization = arguments.pop("directory", ""), arguments.pop("organization", "")
         if directory:
-            if IMPORT_ERROR is not None:
-                raise AnsibleActionFail(
-                    f"Cannot manage certificates: {IMPORT_ERROR}. Install the cryptography Python package (42 or later) on the controller."
+            addresses = sorted({endpoint["address"] for endpoint in arguments["endpoints"]})
+            with report_certificate_errors():
+                arguments |= issue_probe_certificates(
+                    directory, organization, datetime.datetime.now(datetime.UTC), addresses
                 )
-            try:
-                now = datetime.datetime.now(datetime.UTC)
-                addresses = {endpoint["address"] for endpoint in arguments["endpoints"]}
-                _state, pems = issue_probe_certificates(directory, organization, now, sorted(addresses))
-            except AggregateError as error:
-                raise AnsibleActionFail("certificates: " + "\n".join(error.problems)) from None
-            except (OperationError, OSError) as error:
-                raise AnsibleActionFail(f"certificates: {error}") from None
-            arguments.update(pems)
         return self._execute_module(
             module_name="holdfast.persistence._tls_check", module_args=arguments, task_vars=task_vars
         )

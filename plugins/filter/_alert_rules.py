@@ -23,11 +23,11 @@ options:
   interval:
     description: Scrape interval in seconds.
     type: int
-    default: 15
+    required: true
   runbooks:
-    description: Base URL of the runbooks. Defaults to the path of the runbooks in the collection.
+    description: Base URL of the runbooks.
     type: str
-    default: docs/runbooks
+    required: true
 """
 
 from collections.abc import Callable, Mapping
@@ -35,10 +35,8 @@ from typing import Any
 
 from ..plugin_utils.monitoring.alerts import build_rule_file, derive_alert_timing
 
-RUNBOOKS = "docs/runbooks"
 
-
-def build_alert_rules(timings: Mapping[str, Any], interval: int = 15, runbooks: str = RUNBOOKS) -> dict[str, Any]:
+def build_alert_rules(timings: Mapping[str, Any], interval: int, runbooks: str) -> dict[str, Any]:
     """Return the contents of a Prometheus rule file."""
     return build_rule_file(derive_alert_timing(timings, int(interval)), runbooks)
 

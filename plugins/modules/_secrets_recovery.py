@@ -14,43 +14,19 @@ author: The holdfast.persistence authors (@holdfast)
 description:
   - Reads the secrets and certificates used by a host's services and writes them to the secrets directory on the controller.
     Run it on all hosts.
-  - Hosts store only hashes of application passwords. These hashes are saved in place of the passwords, so the existing passwords remain
-    valid.
-  - The CA private keys are not stored on any host and cannot be recovered, so the module starts a CA rotation. Use
-    M(holdfast.persistence._tls_rotation) to complete the rotation.
+  - The action plugin takes the options from C(cluster_plan).
   - Existing files are preserved. The task fails if an existing secret differs from the one on the host.
 options:
-  directory:
-    description: Secrets directory on the controller.
-    type: path
-    required: true
   tls_dir:
-    description: Certificate directory on the controller.
-    type: path
-    required: true
-  host_tls_dir:
     description: Certificate directory on the host.
     type: path
-    default: /etc/ssl/holdfast
-  organization:
-    description: Organization name in the subject of the new CA certificate.
-    type: str
     required: true
-  ca_days:
-    description: Validity period of the new CA, in days.
-    type: int
-    default: 3650
   postgresql_port:
     description: PostgreSQL port, used to locate the Unix socket.
     type: int
     default: 5432
   postgresql_users:
     description: PostgreSQL users whose passwords are stored in the secrets directory.
-    type: list
-    elements: str
-    default: []
-  valkey_users:
-    description: Valkey users whose passwords are stored in the secrets directory.
     type: list
     elements: str
     default: []
@@ -62,7 +38,6 @@ EXAMPLES = r"""
 
 import glob
 import os
-from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
 
@@ -79,15 +54,10 @@ SETTINGS = (
 )
 VERIFIERS = "SELECT rolname, rolpassword FROM pg_catalog.pg_authid WHERE rolname = ANY(%s) AND rolpassword IS NOT NULL"
 
-ARGUMENTS: dict[str, Any] = {
-    "directory": {"type": "path", "required": True},
+ARGUMENTS = {
     "tls_dir": {"type": "path", "required": True},
-    "host_tls_dir": {"type": "path", "default": "/etc/ssl/holdfast"},
-    "organization": {"type": "str", "required": True},
-    "ca_days": {"type": "int", "default": 3650},
     "postgresql_port": {"type": "int", "default": 5432},
     "postgresql_users": {"type": "list", "elements": "str", "default": []},
-    "valkey_users": {"type": "list", "elements": "str", "default": [], "no_log": False},
 }
 
 
@@ -117,7 +87,7 @@ def main() -> None:
     module = AnsibleModule(argument_spec=ARGUMENTS, supports_check_mode=True)
     params = module.params
     try:
-        files = read_matching_files((*SETTINGS, os.path.join(params["host_tls_dir"], "*")))
+        files = read_matching_files((*SETTINGS, os.path.join(params["tls_dir"], "*")))
         users = params["postgresql_users"] if "/etc/patroni/config.yml" in files else []
         module.exit_json(
             changed=False,

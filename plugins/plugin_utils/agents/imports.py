@@ -29,7 +29,7 @@ def build_import_error(path: str, found: str, remedy: str) -> OperationError:
 
 @dataclass(frozen=True)
 class ScriptDependencies:
-    """A set of dependencies. files maps collection paths to source code; outside contains the top-level external module names."""
+    """A set of dependencies. files maps collection paths to source code; external_modules has the top-level external module names."""
 
     files: dict[str, str]
     external_modules: frozenset[str]
@@ -102,6 +102,12 @@ def find_dependencies(path: str, read: Callable[[str], str | None]) -> ScriptDep
         source, content = waiting.pop()
         for imported in parse_imports(source, content):
             top = imported.module.partition(".")[0]
+            if top == "ansible":
+                raise build_import_error(
+                    source,
+                    f"imports Ansible, which is not available to {path} on managed hosts",
+                    "Move the required code to a separate file",
+                )
             if top != NAMESPACE[0]:
                 external.add(top)
                 continue
@@ -109,18 +115,7 @@ def find_dependencies(path: str, read: Callable[[str], str | None]) -> ScriptDep
                 if needed not in files:
                     files[needed] = read(needed) or ""
                     waiting.append((needed, files[needed]))
-    if "ansible" in external:
-        users = [each for each, content in {**files, path: text}.items() if _has_ansible_import(each, content)]
-        raise build_import_error(
-            ", ".join(users),
-            f"imports Ansible, which is not available to {path} on managed hosts",
-            "Move the required code to a separate file",
-        )
     return ScriptDependencies(dict(sorted(files.items())), frozenset(external))
-
-
-def _has_ansible_import(path: str, text: str) -> bool:
-    return any(imported.module.partition(".")[0] == "ansible" for imported in parse_imports(path, text))
 
 
 def _list_imported_files(imported: Import, source: str, read: Callable[[str], str | None]) -> list[str]:

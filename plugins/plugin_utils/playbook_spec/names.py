@@ -40,7 +40,7 @@ def check_variable_names(
     specs: all playbook specifications. role_options: the variables declared by each role. custom: the operator's custom variables.
     """
     options = {name for playbook in invoked or specs for name in collect_options(playbook, specs)} | {HELP}
-    elsewhere = {name: playbook for playbook, spec in specs.items() for name in spec.option_names}
+    elsewhere = {name: playbook for playbook, spec in specs.items() for name in spec.options}
     declared = {name for names in role_options.values() for name in names}
     prefixes = (
         *(f"{role}_" for role in role_options),
@@ -76,14 +76,8 @@ def check_required_groups(
 
     hosts lists the hosts matched by --limit. groups maps each inventory group to its hosts.
     """
-    for kind in spec.needs:
-        if not any(set(groups.get(group, ())) & set(hosts) for group in kind):
-            outside = (
-                " included in --limit and not listed in cluster_hosts_down"
-                if any(groups.get(group) for group in kind)
-                else ""
-            )
-            yield f"The {' or '.join(kind)} group has no hosts{outside}, so {spec.playbook}.yml would do nothing"
+    for alternatives in spec.needs:
+        yield from _check_groups_have_hosts(alternatives, f"{spec.playbook}.yml", hosts, groups)
 
 
 def check_tags_match_hosts(
@@ -94,14 +88,16 @@ def check_tags_match_hosts(
     given lists the values of `--tags`. See check_required_groups() for hosts and groups.
     """
     for tag in sorted(set(given) & _GROUPS_BY_TAG.keys()):
-        kind = _GROUPS_BY_TAG[tag]
-        if not any(set(groups.get(group, ())) & set(hosts) for group in kind):
-            outside = (
-                " included in --limit and not listed in cluster_hosts_down"
-                if any(groups.get(group) for group in kind)
-                else ""
-            )
-            yield f"The {' or '.join(kind)} group has no hosts{outside}, so --tags {tag} would do nothing"
+        yield from _check_groups_have_hosts(_GROUPS_BY_TAG[tag], f"--tags {tag}", hosts, groups)
+
+
+def _check_groups_have_hosts(
+    names: Collection[str], request: str, hosts: Collection[str], groups: Mapping[str, Collection[str]]
+) -> Iterator[str]:
+    members = {host for name in names for host in groups.get(name, ())}
+    if members.isdisjoint(hosts):
+        outside = " included in --limit and not listed in cluster_hosts_down" if members else ""
+        yield f"The {' or '.join(names)} group has no hosts{outside}, so {request} would do nothing"
 
 
 def check_target_host(

@@ -56,11 +56,6 @@ class PlaybookSpec:
     variants: tuple[Mapping[str, Any], ...] = ()
     validation: ValidationPolicy = field(default_factory=ValidationPolicy)
 
-    @property
-    def option_names(self) -> frozenset[str]:
-        """The names of the playbook's own options."""
-        return frozenset(self.options)
-
 
 def parse_spec(playbook: str, content: Mapping[str, Any]) -> PlaybookSpec:
     """Return a playbook's specification.

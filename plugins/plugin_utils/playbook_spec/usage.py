@@ -22,14 +22,10 @@ def render_help(spec: PlaybookSpec, options: Mapping[str, Mapping[str, Any]]) ->
     lines = [f"{spec.playbook}.yml: {spec.summary}.", *spec.description, ""]
     lines += ["Variables (set with -e NAME=VALUE):"] if options else ["This playbook has no variables."]
     for name, option in options.items():
-        lines += [f"  {name}: {describe_allowed_values(option)} ({describe_option_default(option)})"]
+        default = f"default {json.dumps(option['default'])}" if "default" in option else "no default"
+        lines += [f"  {name}: {describe_allowed_values(option)} ({default})"]
         lines += textwrap.wrap(option["description"], _WIDTH, initial_indent="      ", subsequent_indent="      ")
     if spec.tags:
         lines += ["", f"Tags (select with --tags): {', '.join(sorted(spec.tags))}."]
     lines += ["", "For inventory variables, see ansible-doc --type role --list holdfast.persistence."]
     return "\n".join(lines)
-
-
-def describe_option_default(option: Mapping[str, Any]) -> str:
-    """Describe an option's default value."""
-    return f"default {json.dumps(option['default'])}" if "default" in option else "no default"

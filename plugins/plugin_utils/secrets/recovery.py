@@ -21,16 +21,7 @@ from ...module_utils.valkey.host.config import parse_config
 
 Pairs = Iterator[tuple[str, Any]]
 
-PATRONI = "/etc/patroni/config.yml"
-PGBOUNCER = "/etc/pgbouncer/userlist.txt"
-PGBACKREST = "/etc/pgbackrest.conf"
-KEPT_SECRETS = "/etc/holdfast/kept-secrets.json"
-BACKUP = "/etc/holdfast/backup.json"
-REBALANCE_SETTINGS = "/etc/holdfast/valkey-respread.json"
-METRICS = "/etc/holdfast/holdfast-metrics.json"
-EXPORTER = "/etc/holdfast/valkey-exporter.json"
-VALKEY_USERS = "/etc/valkey/users.acl"
-VALKEY = re.compile(r"/etc/valkey/valkey-\d+\.conf")
+VALKEY_CONFIG = re.compile(r"/etc/valkey/valkey-\d+\.conf")
 
 # Names come from the host and become file names on the controller, so they must be validated.
 _NAME = re.compile(r"\w[^/\x00-\x1f\x7f]*")
@@ -55,20 +46,26 @@ def extract_secrets(
     """
     users = frozenset(valkey_users)
     readers: dict[str, Callable[[str], Pairs]] = {
-        PATRONI: _parse_patroni_secrets,
-        PGBOUNCER: _parse_pgbouncer_secrets,
-        PGBACKREST: _parse_pgbackrest_secrets,
-        KEPT_SECRETS: lambda text: iter(json.loads(text).items()),
-        BACKUP: _parse_backup_secrets,
-        REBALANCE_SETTINGS: lambda text: iter([("valkey_respread", json.loads(text).get("password"))]),
-        METRICS: lambda text: iter([("valkey_watcher", json.loads(text).get("valkey", {}).get("password"))]),
+        "/etc/patroni/config.yml": _parse_patroni_secrets,
+        "/etc/pgbouncer/userlist.txt": _parse_pgbouncer_secrets,
+        "/etc/pgbackrest.conf": _parse_pgbackrest_secrets,
+        "/etc/holdfast/kept-secrets.json": lambda text: iter(json.loads(text).items()),
+        "/etc/holdfast/backup.json": _parse_backup_secrets,
+        "/etc/holdfast/valkey-respread.json": lambda text: iter(
+            [("valkey_respread", json.loads(text).get("password"))]
+        ),
+        "/etc/holdfast/holdfast-metrics.json": lambda text: iter(
+            [("valkey_watcher", json.loads(text).get("valkey", {}).get("password"))]
+        ),
         # The same password is listed under each instance's address.
-        EXPORTER: lambda text: (("valkey_monitor", password) for password in json.loads(text).values()),
-        VALKEY_USERS: lambda text: _parse_valkey_user_hashes(text, users),
+        "/etc/holdfast/valkey-exporter.json": lambda text: (
+            ("valkey_monitor", password) for password in json.loads(text).values()
+        ),
+        "/etc/valkey/users.acl": lambda text: _parse_valkey_user_hashes(text, users),
     }
     found = {f"postgresql_user_{name}": verifier for name, verifier in verifiers}
     for path, text in files.items():
-        read = _parse_valkey_secrets if VALKEY.fullmatch(path) else readers.get(path)
+        read = _parse_valkey_secrets if VALKEY_CONFIG.fullmatch(path) else readers.get(path)
         found.update({name: str(value) for name, value in (read(text) if read else ()) if value})
     invalid = [name for name in found if not _NAME.fullmatch(name)]
     if invalid:

@@ -66,9 +66,8 @@ class CertificateAuthority:
         """The certificate that matches the key, or the first certificate if there is no key."""
         if self.key is None:
             return self.certificates[0]
-        public = _encode_public_key(self.key.public_key())
         for certificate in self.certificates:
-            if _encode_public_key(certificate.public_key()) == public:
+            if has_matching_key(certificate, self.key):
                 return certificate
         raise OperationError("the CA key does not match any of the CA certificates")
 
@@ -97,7 +96,7 @@ def parse_leaf_certificate(pem: bytes) -> LeafCertificate:
         first, *chain = x509.load_pem_x509_certificates(pem)
     except (ValueError, TypeError) as error:
         raise OperationError(f"the file contains no readable certificate ({error})") from error
-    if _encode_public_key(key.public_key()) != _encode_public_key(first.public_key()):
+    if not has_matching_key(first, key):
         raise OperationError("the private key does not match the first certificate")
     return LeafCertificate(key, first, tuple(chain))
 
@@ -216,24 +215,8 @@ def create_ca_certificate(
             x509.NameAttribute(NameOID.COMMON_NAME, organization[: COMMON_NAME_LIMIT - len(title)] + title),
         ]
     )
-    usage = x509.KeyUsage(
-        digital_signature=False,
-        content_commitment=False,
-        key_encipherment=False,
-        data_encipherment=False,
-        key_agreement=False,
-        key_cert_sign=True,
-        crl_sign=True,
-        encipher_only=False,
-        decipher_only=False,
-    )
-    return (
-        _create_x509_builder(name, name, key.public_key(), now, now + datetime.timedelta(days=days))
-        .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
-        .add_extension(usage, critical=True)
-        .add_extension(x509.SubjectKeyIdentifier.from_public_key(key.public_key()), critical=False)
-        .sign(key, hashes.SHA256())
-    )
+    end = now + datetime.timedelta(days=days)
+    return _create_x509_builder(name, name, key.public_key(), now, end, is_ca=True).sign(key, hashes.SHA256())
 
 
 def issue_certificate(
@@ -251,23 +234,9 @@ def issue_certificate(
     hosts, addresses = split_dns_names_and_ips(desired.names)
     alternatives: list[x509.GeneralName] = [x509.DNSName(name) for name in sorted(hosts)]
     alternatives += [x509.IPAddress(ipaddress.ip_address(address)) for address in sorted(addresses)]
-    usage = x509.KeyUsage(
-        digital_signature=True,
-        content_commitment=False,
-        key_encipherment=False,
-        data_encipherment=False,
-        key_agreement=False,
-        key_cert_sign=False,
-        crl_sign=False,
-        encipher_only=False,
-        decipher_only=False,
-    )
     builder = (
-        _create_x509_builder(_build_subject(desired), issuer.subject, key.public_key(), now, end)
-        .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
-        .add_extension(usage, critical=True)
+        _create_x509_builder(_build_subject(desired), issuer.subject, key.public_key(), now, end, is_ca=False)
         .add_extension(x509.ExtendedKeyUsage([_to_usage_oid(name) for name in desired.usages]), critical=False)
-        .add_extension(x509.SubjectKeyIdentifier.from_public_key(key.public_key()), critical=False)
         .add_extension(
             x509.AuthorityKeyIdentifier.from_issuer_public_key(ca.key.public_key()),
             critical=False,
@@ -285,7 +254,7 @@ def merge_trusted_certificates(*cas: CertificateAuthority) -> tuple[x509.Certifi
 
 def has_matching_key(certificate: x509.Certificate, key) -> bool:
     """Return whether a certificate matches a private key."""
-    return _encode_public_key(certificate.public_key()) == _encode_public_key(key.public_key())
+    return bool(certificate.public_key() == key.public_key())
 
 
 def encode_key_pem(key, passphrase: bytes | None = None) -> bytes:
@@ -339,7 +308,18 @@ def encode_leaf_pem(leaf: LeafCertificate) -> bytes:
     return encode_key_pem(leaf.key) + encode_certificates_pem([leaf.certificate, *leaf.chain])
 
 
-def _create_x509_builder(subject, issuer, public_key, start, end) -> x509.CertificateBuilder:
+def _create_x509_builder(subject, issuer, public_key, start, end, *, is_ca: bool) -> x509.CertificateBuilder:
+    usage = x509.KeyUsage(
+        digital_signature=not is_ca,
+        content_commitment=False,
+        key_encipherment=False,
+        data_encipherment=False,
+        key_agreement=False,
+        key_cert_sign=is_ca,
+        crl_sign=is_ca,
+        encipher_only=False,
+        decipher_only=False,
+    )
     return (
         x509.CertificateBuilder()
         .subject_name(subject)
@@ -348,6 +328,9 @@ def _create_x509_builder(subject, issuer, public_key, start, end) -> x509.Certif
         .serial_number(x509.random_serial_number())
         .not_valid_before(start - BACKDATE)
         .not_valid_after(end)
+        .add_extension(x509.BasicConstraints(ca=is_ca, path_length=0 if is_ca else None), critical=True)
+        .add_extension(usage, critical=True)
+        .add_extension(x509.SubjectKeyIdentifier.from_public_key(public_key), critical=False)
     )
 
 
@@ -397,7 +380,3 @@ def _is_issuer(issuer: x509.Certificate, certificate: x509.Certificate) -> bool:
     except (ValueError, TypeError, InvalidSignature):
         return False
     return True
-
-
-def _encode_public_key(key) -> bytes:
-    return key.public_bytes(serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo)

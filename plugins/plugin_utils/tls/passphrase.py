@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import os
 
-from ...module_utils.errors import AggregateError, OperationError
+from ...module_utils.errors import OperationError
 from .certificates import encode_key_pem, parse_key
 
 VARIABLE = "HOLDFAST_CA_PASSPHRASE"
@@ -17,13 +17,11 @@ MIN_LENGTH = 20
 
 
 def read_passphrase() -> bytes | None:
-    """Return the passphrase, or None if it is not set. Raises AggregateError if it is too short."""
+    """Return the passphrase, or None if it is not set. Raises OperationError if it is too short."""
     text = os.environ.get(VARIABLE, "")
     if 0 < len(text) < MIN_LENGTH:
-        raise AggregateError(
-            [
-                f"{VARIABLE} has {len(text)} characters, but at least {MIN_LENGTH} are required. Use a longer, random passphrase."
-            ]
+        raise OperationError(
+            f"{VARIABLE} has {len(text)} characters, but at least {MIN_LENGTH} are required. Use a longer, random passphrase."
         )
     return os.fsencode(text) or None
 
@@ -34,18 +32,18 @@ def is_key_encrypted(pem: bytes | None) -> bool:
 
 
 def serialize_key(key) -> bytes:
-    """Serialize a CA key for storage. Raises AggregateError."""
+    """Serialize a CA key for storage. Raises OperationError."""
     return encode_key_pem(key, read_passphrase())
 
 
 def decrypt_key(path: str, pem: bytes) -> bytes:
-    """Return the decrypted content of a key file. Raises AggregateError if the passphrase is missing or wrong."""
+    """Return the decrypted content of a key file. Raises OperationError if the passphrase is missing or wrong."""
     if not is_key_encrypted(pem):
         return pem
     passphrase = read_passphrase()
     if passphrase is None:
-        raise AggregateError([f"{path} is encrypted. Set {VARIABLE} for this run."])
+        raise OperationError(f"{path} is encrypted. Set {VARIABLE} for this run.")
     try:
         return encode_key_pem(parse_key(pem, passphrase))
     except OperationError:
-        raise AggregateError([f"Cannot decrypt {path} with {VARIABLE}. Correct the passphrase."]) from None
+        raise OperationError(f"Cannot decrypt {path} with {VARIABLE}. Correct the passphrase.") from None

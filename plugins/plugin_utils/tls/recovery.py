@@ -12,13 +12,13 @@ import os
 from collections.abc import Mapping
 
 from . import passphrase
-from .certificates import CertificateAuthority, create_ca_certificate, encode_certificates_pem, generate_key
+from .certificates import CertificateAuthority, encode_certificates_pem, generate_key
 from .rotation_steps import STATE_FILE, RotationState
 from .store import (
-    CA_TITLES,
     CLIENT_CA,
     INTERNAL_CA,
     IssuanceOptions,
+    create_next_ca_certificate,
     load_ca,
     load_ca_key,
     lock_directory,
@@ -34,7 +34,7 @@ def recover_tls_directory(directory: str, host: str, pems: Mapping[str, str], op
     """Copy a host's certificates and trusted CAs into the directory, and create new CAs alongside them.
 
     pems maps file names, including ca.crt, to contents. options applies to the new CAs.
-    Existing files are preserved. Returns the names of the files that were missing. Raises AggregateError and OSError.
+    Existing files are preserved. Returns the names of the files that were missing. Raises OperationError and OSError.
     """
     leaves = {f"hosts/{host}/{name}": pem.encode() for name, pem in pems.items() if name.endswith(".pem")}
     with lock_directory(directory, False):
@@ -64,7 +64,6 @@ def _start_ca_rotation(directory: str, name: str, old: CertificateAuthority, opt
     write_atomically(path + ".key.next", passphrase.serialize_key(key))
     write_atomically(path + ".crt.previous", encode_certificates_pem(old.certificates))
     write_atomically(os.path.join(directory, STATE_FILE), RotationState("begin", EPOCH, False).to_json().encode())
-    kind = f"{CA_TITLES[name]} {options.now:%Y-%m-%d %H:%M:%S}"
-    certificate = create_ca_certificate(options.organization, key, options.now, options.ca_days, kind)
+    certificate = create_next_ca_certificate(name, key, options)
     write_atomically(path + ".crt", encode_certificates_pem([*old.certificates, certificate]))
     return [name + ".crt"]

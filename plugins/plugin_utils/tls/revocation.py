@@ -13,7 +13,7 @@ import re
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
-from ...module_utils.errors import AggregateError
+from ...module_utils.errors import AggregateError, OperationError
 from .certificates import BACKDATE, has_matching_key
 
 # Import failures are reported through certificates.IMPORT_ERROR.
@@ -27,7 +27,7 @@ _SERIAL = re.compile(r"0*[1-9a-f][0-9a-f]{0,38}|[1-7][0-9a-f]{39}", re.IGNORECAS
 
 
 def parse_serial_numbers(texts: Sequence[str]) -> frozenset[int]:
-    """Parse the hexadecimal serial numbers in tls_revoked, with or without colons. Raises AggregateError."""
+    """Parse the hexadecimal serial numbers in tls_revoked, with or without colons. Raises OperationError."""
     wrong = [text for text in texts if not _SERIAL.fullmatch(text.replace(":", ""))]
     if wrong:
         allowed = "Use the value that `openssl x509 -noout -serial -in FILE` prints after the equals sign."
@@ -45,7 +45,7 @@ def build_crls(
     """Return a PEM file with one CRL per CA.
 
     found is the existing file, whose up-to-date CRLs are reused. keys returns the available private keys and is called only if needed.
-    Raises AggregateError if a required CA key is missing.
+    Raises OperationError if a required CA key is missing.
     """
     current = [one for one in _parse_crls(found) if {entry.serial_number for entry in one} == revoked]
     crls = [_find_crl(ca, current) or _sign_crl(ca, revoked, keys(), now) for ca in cas]
@@ -71,9 +71,7 @@ def _sign_crl(
     if key is None:
         name = ca.subject.rfc4514_string()
         remedy = "Provide the CA key for this run. If it is lost, clear tls_revoked until the CA has been replaced."
-        raise AggregateError(
-            [f"tls_revoked requires a CRL signed by {name}, but the CA key is not available. {remedy}"]
-        )
+        raise OperationError(f"tls_revoked requires a CRL signed by {name}, but the CA key is not available. {remedy}")
     builder = (
         x509.CertificateRevocationListBuilder()
         .issuer_name(ca.subject)

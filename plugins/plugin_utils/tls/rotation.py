@@ -11,15 +11,13 @@ from __future__ import annotations
 import datetime
 import os
 from collections.abc import Iterable
-from dataclasses import dataclass
 
-from ...module_utils.errors import AggregateError
+from ...module_utils.errors import OperationError
 from ...module_utils.host.files.content import fsync_path
 from . import passphrase
 from .certificates import (
     CertificateAuthority,
     DesiredCertificate,
-    create_ca_certificate,
     encode_certificates_pem,
     encode_leaf_pem,
     generate_key,
@@ -27,11 +25,12 @@ from .certificates import (
     issue_certificate,
     parse_ca,
 )
-from .rotation_steps import STATE_FILE, RotationState, find_step_order_error, mark_step_verified, start_step
+from .rotation_steps import STATE_FILE, find_step_order_error, mark_step_verified, start_step
 from .store import (
-    CA_TITLES,
     CLIENT_CA,
     INTERNAL_CA,
+    IssuanceOptions,
+    create_next_ca_certificate,
     load_ca,
     load_ca_key,
     lock_directory,
@@ -45,74 +44,56 @@ from .store import (
 PROBE_DAYS = 1
 # pgBackRest disconnects a client without a common name, which would look like a trust failure.
 PROBE_NAME = "rotation-proof"
-# Certificate and key suffixes for the CA that servers must accept (begin) or reject (finish).
-PROBE_FILES = {"begin": (".crt", ".key.next"), "finish": (".crt.previous", ".key.previous")}
+# The kind of probe for each step, and the suffixes of the certificate and the key of the CA that issues it.
+PROBE_FILES = {"begin": ("trusted", ".crt", ".key.next"), "finish": ("distrusted", ".crt.previous", ".key.previous")}
 # etcd members accept only peer certificates that include this name (see the etcd role).
 PEER_NAME = "etcd-peer"
 OWNERS = {INTERNAL_CA: "members", CLIENT_CA: "clients"}
 
 
-@dataclass(frozen=True)
-class RotationStepResult:
-    """The result of a step. actions lists the actions that were performed, or would be in check mode."""
-
-    state: RotationState
-    actions: tuple[str, ...] = ()
-
-
 class CertificateRotation:
-    """A certificate rotation in one TLS directory."""
+    """A certificate rotation in one TLS directory. The methods return descriptions of their changes, also in check mode."""
 
-    def __init__(
-        self, directory: str, organization: str, now: datetime.datetime, ca_days: int, check_mode: bool
-    ) -> None:
+    def __init__(self, directory: str, options: IssuanceOptions, check_mode: bool) -> None:
         self._directory = directory
-        self._organization = organization
-        self._now = now
-        self._ca_days = ca_days
+        self._options = options
         self._check_mode = check_mode
         self._actions: list[str] = []
 
-    def start_step(self, step: str) -> RotationStepResult:
-        """Start or resume a step. Raises AggregateError if the step is out of order, and OSError."""
+    def start_step(self, step: str) -> list[str]:
+        """Start or resume a step. Raises OperationError if the step is out of order, and OSError."""
         with lock_directory(self._directory, self._check_mode):
             state = read_rotation_state(self._directory)
-            blocker = find_step_order_error(state, step)
-            if blocker:
-                raise AggregateError([f"Nothing was changed. {blocker}"])
+            if blocker := find_step_order_error(state, step):
+                raise OperationError(f"Nothing was changed. {blocker}")
             cas = self._load_cas()
             keyless = [self._get_file_path(name + ".key") for name, ca in cas.items() if ca.key is None]
             # A recovered directory is already in the begin step (recovery.py).
             if step == "begin" and keyless and state.step != "begin":
-                raise AggregateError(
-                    [f"Nothing was changed. {keyless[0]} is missing. Restore it before starting the rotation."]
+                raise OperationError(
+                    f"Nothing was changed. {keyless[0]} is missing. Restore it before starting the rotation."
                 )
-            started = start_step(state, step, self._now)
+            started = start_step(state, step, self._options.now)
             if started != state:
                 self._write_file(f"start the {step} step", STATE_FILE, started.to_json().encode())
-            handlers = {
-                "leaves": lambda *_: None,
-                "begin": self._add_new_ca,
-                "switch": self._switch_to_new_ca,
-                "finish": self._remove_old_ca,
-            }
-            for name, ca in cas.items():
+            handlers = {"begin": self._add_new_ca, "switch": self._switch_to_new_ca, "finish": self._remove_old_ca}
+            for name, ca in cas.items() if step in handlers else ():
                 handlers[step](name, ca)
-            return RotationStepResult(started, tuple(self._actions))
+            return self._actions
 
-    def mark_step_verified(self, step: str) -> RotationStepResult:
-        """Record that a step was verified on every host. Raises AggregateError if a different step is in progress, and OSError."""
+    def mark_step_verified(self, step: str) -> list[str]:
+        """Record that a step was verified on every host. Raises OperationError if a different step is in progress, and OSError."""
         with lock_directory(self._directory, self._check_mode):
             state = read_rotation_state(self._directory)
             if self._check_mode:
-                return RotationStepResult(state)
+                return []
             if state.step != step:
-                raise AggregateError(
-                    [f"A concurrent run changed the rotation step from {step} to {state.step or 'none'}."]
+                raise OperationError(
+                    f"A concurrent run changed the rotation step from {step} to {state.step or 'none'}."
                 )
             verified = mark_step_verified(state)
             if verified == state:
-                return RotationStepResult(state)
+                return []
             if verified.step:
                 self._write_file(f"mark the {step} step as verified", STATE_FILE, verified.to_json().encode())
             else:
@@ -121,7 +102,7 @@ class CertificateRotation:
                     self._delete_file(name + ".key.previous")
                     self._delete_file(name + ".crt.previous")
                 self._delete_file(STATE_FILE)
-            return RotationStepResult(verified, tuple(self._actions))
+            return self._actions
 
     def _add_new_ca(self, name: str, ca: CertificateAuthority) -> None:
         path = self._get_file_path(name + ".key.next")
@@ -133,8 +114,7 @@ class CertificateRotation:
             )
         if any(has_matching_key(certificate, key) for certificate in ca.certificates):
             return
-        kind = f"{CA_TITLES[name]} {self._now:%Y-%m-%d %H:%M:%S}"
-        new_certificate = create_ca_certificate(self._organization, key, self._now, self._ca_days, kind)
+        new_certificate = create_next_ca_certificate(name, key, self._options)
         text = f"trust the new CA for {OWNERS[name]}"
         self._write_file(text, name + ".crt", encode_certificates_pem([*ca.certificates, new_certificate]))
 
@@ -173,7 +153,7 @@ class CertificateRotation:
             path = self._get_file_path(name + ".crt")
             certificate = read_if_exists(path)
             if certificate is None:
-                raise AggregateError([f"{path} is missing, so there is nothing to rotate. Run site.yml first."])
+                raise OperationError(f"{path} is missing, so there is nothing to rotate. Run site.yml first.")
             found[name] = load_ca(path, certificate, read_if_exists(self._get_file_path(name + ".key")))
         return found
 
@@ -194,30 +174,24 @@ class CertificateRotation:
 
 def issue_probe_certificates(
     directory: str, organization: str, now: datetime.datetime, addresses: Iterable[str] = ()
-) -> tuple[RotationState, dict[str, str]]:
-    """Return the rotation state and the probe certificates (PEM) for testing which CAs the servers trust.
+) -> dict[str, str]:
+    """Return the probe certificates (PEM) for testing which CAs the servers trust.
 
     `trusted` is issued by the new internal CA, which servers must already accept, and `distrusted` by the removed CA.
     `clients_trusted` and `clients_distrusted` are the equivalents for client-facing servers.
 
     addresses lists the probes' source addresses, which etcd compares with the names in the certificate.
-    Raises AggregateError and OSError.
+    Raises OperationError and OSError.
     """
     with lock_directory(directory, True):
         state = read_rotation_state(directory)
         desired = DesiredCertificate(organization, PROBE_NAME, (PEER_NAME, *addresses), ("client",))
-
-        def issue_probe_pem(name: str) -> str | None:
-            suffixes = PROBE_FILES.get(state.step, ("", ""))
-            certificate, key = (read_if_exists(os.path.join(directory, name + end)) for end in suffixes)
-            if certificate is None or key is None:
-                return None
-            ca = parse_ca(certificate, passphrase.decrypt_key(os.path.join(directory, name + suffixes[1]), key))
-            return encode_leaf_pem(issue_certificate(desired, ca, now, PROBE_DAYS)).decode()
-
-        members, clients = issue_probe_pem(INTERNAL_CA), issue_probe_pem(CLIENT_CA)
-        if state.step == "begin":
-            pems = {"trusted": members, "clients_trusted": clients}
-        else:
-            pems = {"distrusted": members, "clients_distrusted": clients}
-        return state, {kind: pem for kind, pem in pems.items() if pem}
+        pems = {}
+        for name, prefix in ((INTERNAL_CA, ""), (CLIENT_CA, "clients_")) if state.step in PROBE_FILES else ():
+            kind, *suffixes = PROBE_FILES[state.step]
+            certificate_path, key_path = (os.path.join(directory, name + suffix) for suffix in suffixes)
+            certificate, key = read_if_exists(certificate_path), read_if_exists(key_path)
+            if certificate is not None and key is not None:
+                ca = parse_ca(certificate, passphrase.decrypt_key(key_path, key))
+                pems[prefix + kind] = encode_leaf_pem(issue_certificate(desired, ca, now, PROBE_DAYS)).decode()
+        return pems

@@ -17,7 +17,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from ...module_utils.errors import AggregateError, OperationError
-from ...module_utils.host.files.content import fsync_path
+from ...module_utils.host.files.content import create_directories, fsync_path
 from ..outdated import SINGLE_CA_STEP, OldReleaseError, has_client_ca
 from . import passphrase, revocation
 from .certificates import (
@@ -53,7 +53,7 @@ CA_KEY_FILES = tuple(f"{name}.key{end}" for name in CA_TITLES for end in ("", ".
 class IssuanceOptions:
     """Settings for issuing certificates. Durations are in days, and now is a timezone-aware UTC time.
 
-    client_days: the client certificate lifetime, or 0 to use `days`. revoked: serial numbers. keys: the CA key directory, if separate.
+    client_days: the client certificate lifetime, or 0 to use `days`. revoked: serial numbers. keys_dir: for separate CA keys.
     """
 
     organization: str
@@ -63,7 +63,7 @@ class IssuanceOptions:
     ca_days: int
     client_days: int = 0
     revoked: frozenset[int] = frozenset()
-    keys: str = ""
+    keys_dir: str = ""
 
 
 @dataclass
@@ -87,7 +87,7 @@ class CertificateStore:
 
     def __init__(self, directory: str, options: IssuanceOptions, check_mode: bool) -> None:
         self._directory = directory
-        self._keys = options.keys or directory
+        self._keys = options.keys_dir or directory
         self._options = options
         self._check_mode = check_mode
         self._rotation = RotationState()
@@ -102,7 +102,7 @@ class CertificateStore:
         """Return the host's PEMs by service, after issuing any missing, changed or expiring certificates.
 
         services and clients are keyed by name. forms lists each client's additional formats from CLIENT_FORMATS.
-        The directory is locked for the duration of the call. Raises AggregateError and OSError.
+        The directory is locked for the duration of the call. Raises OperationError and OSError.
         """
         validate_cert_lifetimes(self._options)
         require_matching_cas(self._directory, self._keys)
@@ -215,7 +215,7 @@ class CertificateStore:
         except OperationError as error:
             place = f"Restore it to {self._directory} for this run, set tls_keys_dir to the directory that contains it"
             remedy = f"{place}, or set {passphrase.VARIABLE} if it is encrypted"
-            raise AggregateError([f"{path} must be issued, but {error}. {remedy}."]) from error
+            raise OperationError(f"{path} must be issued, but {error}. {remedy}.") from error
 
     def _find_reissue_reason(
         self, found: bytes | None, desired: DesiredCertificate, ca: CertificateAuthority | None
@@ -252,8 +252,14 @@ def ensure_der_and_pkcs12_files(
     return reasons
 
 
+def create_next_ca_certificate(name: str, key, options: IssuanceOptions):
+    """Return the certificate of a CA that replaces another. The time in its subject distinguishes the two."""
+    kind = f"{CA_TITLES[name]} {options.now:%Y-%m-%d %H:%M:%S}"
+    return create_ca_certificate(options.organization, key, options.now, options.ca_days, kind)
+
+
 def encrypt_ca_keys(directory: str, check_mode: bool) -> list[str]:
-    """Encrypt CA keys created before the passphrase was set, and return their file names. Raises AggregateError."""
+    """Encrypt CA keys created before the passphrase was set, and return their file names. Raises OperationError."""
     done = []
     for name in CA_KEY_FILES if passphrase.read_passphrase() else ():
         path = os.path.join(directory, name)
@@ -266,35 +272,33 @@ def encrypt_ca_keys(directory: str, check_mode: bool) -> list[str]:
 
 
 def read_ca_keys(directory: str) -> list:
-    """Return all CA private keys in a directory, including rotation keys. Raises AggregateError."""
+    """Return all CA private keys in a directory, including rotation keys. Raises OperationError."""
     paths = [os.path.join(directory, name) for name in CA_KEY_FILES]
     return [load_ca_key(path, found) for path in paths if (found := read_if_exists(path)) is not None]
 
 
 def require_client_ca(directory: str) -> None:
-    """Raise AggregateError if the directory has the single-CA layout of release 0.1."""
+    """Raise OperationError if the directory has the single-CA layout of release 0.1."""
     members, clients = (os.path.join(directory, f"{name}.crt") for name in (INTERNAL_CA, CLIENT_CA))
     if os.path.exists(members) and not has_client_ca(directory):
         error = OldReleaseError(f"{directory} has a single CA for members and clients", SINGLE_CA_STEP)
-        raise AggregateError([f"{error}. If {clients} was lost, restore it instead."])
+        raise OperationError(f"{error}. If {clients} was lost, restore it instead.")
 
 
 def require_matching_cas(directory: str, keys: str) -> None:
-    """Raise AggregateError unless the TLS directory and the key directory contain the same CA certificates."""
+    """Raise OperationError unless the TLS directory and the key directory contain the same CA certificates."""
     if keys == directory:
         return
     here, there = (
         [read_if_exists(os.path.join(one, f"{name}.crt")) for name in CA_TITLES] for one in (directory, keys)
     )
     if not any(there):
-        raise AggregateError(
-            [
-                f"tls_keys_dir is {keys}, which does not contain ca.crt. Set it to the tls_dir of the site that stores the CA keys."
-            ]
+        raise OperationError(
+            f"tls_keys_dir is {keys}, which does not contain ca.crt. Set it to the tls_dir of the site that stores the CA keys."
         )
     if here != there:
-        raise AggregateError(
-            [f"The CAs in {directory} do not match those in tls_keys_dir. Copy {keys}/*ca.crt to {directory}."]
+        raise OperationError(
+            f"The CAs in {directory} do not match those in tls_keys_dir. Copy {keys}/*ca.crt to {directory}."
         )
 
 
@@ -329,7 +333,7 @@ def load_external_certificates(
     path, clients_path = (os.path.join(directory, name + ".crt") for name in (INTERNAL_CA, CLIENT_CA))
     certificate, clients = read_if_exists(path), read_if_exists(clients_path)
     if certificate is None:
-        raise AggregateError([f"{path} is missing. Create the file and add the trusted CA certificates."])
+        raise OperationError(f"{path} is missing. Create the file and add the trusted CA certificates.")
     ca = load_ca(path, certificate, None)
     others = ca if clients is None else load_ca(clients_path, clients, None)
     outcome = HostCertificates(
@@ -361,44 +365,40 @@ def read_external_certificate(
 
 
 def load_ca(path: str, certificate: bytes, key: bytes | None) -> CertificateAuthority:
-    """Parse the CA whose certificates were read from path. Raises AggregateError."""
+    """Parse the CA whose certificates were read from path. Raises OperationError."""
     key = key and passphrase.decrypt_key(path.removesuffix(".crt") + ".key", key)
     try:
         return parse_ca(certificate, key)
     except OperationError as error:
-        raise AggregateError([f"{path}: {error}. Restore ca.crt and ca.key from a backup."]) from error
+        raise OperationError(f"{path}: {error}. Restore ca.crt and ca.key from a backup.") from error
 
 
 def load_ca_key(path: str, pem: bytes):
-    """Return a CA's private key. Raises AggregateError."""
+    """Return a CA's private key. Raises OperationError."""
     pem = passphrase.decrypt_key(path, pem)
     try:
         return parse_key(pem)
     except OperationError as error:
-        raise AggregateError([f"{path} cannot be used: {error}. Restore it from a backup."]) from error
+        raise OperationError(f"{path} cannot be used: {error}. Restore it from a backup.") from error
 
 
 def validate_cert_lifetimes(options: IssuanceOptions) -> None:
-    """Raise AggregateError if a new certificate would immediately be due for renewal."""
+    """Raise OperationError if a new certificate would immediately be due for renewal."""
     for variable, days in (("tls_days", options.days), ("tls_client_days", options.client_days or options.days)):
         if options.renew_days >= days:
-            raise AggregateError(
-                [
-                    f"tls_renew_days is {options.renew_days} and {variable} is {days}, so every run would reissue "
-                    "all certificates. Set a lifetime longer than tls_renew_days."
-                ]
+            raise OperationError(
+                f"tls_renew_days is {options.renew_days} and {variable} is {days}, so every run would reissue "
+                "all certificates. Set a lifetime longer than tls_renew_days."
             )
 
 
 def require_unexpired_ca(path: str, ca: CertificateAuthority, options: IssuanceOptions) -> None:
-    """Raise AggregateError if the CA expires so soon that leaf certificates would be renewed on every run."""
+    """Raise OperationError if the CA expires so soon that leaf certificates would be renewed on every run."""
     end = ca.signing_certificate.not_valid_after_utc
     if end - datetime.timedelta(days=options.renew_days) <= options.now:
-        raise AggregateError(
-            [
-                f"{path} expires at {end:%Y-%m-%d %H:%M} UTC, within tls_renew_days ({options.renew_days} days). "
-                "Create a new CA with rotate_certificates.yml -e rotate_certificates_ca=begin."
-            ]
+        raise OperationError(
+            f"{path} expires at {end:%Y-%m-%d %H:%M} UTC, within tls_renew_days ({options.renew_days} days). "
+            "Create a new CA with rotate_certificates.yml -e rotate_certificates_ca=begin."
         )
 
 
@@ -411,14 +411,6 @@ def read_if_exists(path: str) -> bytes | None:
         return None
 
 
-def create_private_directory(directory: str) -> None:
-    """Create a directory and any missing parents with mode 0700."""
-    if not os.path.isdir(directory):
-        create_private_directory(os.path.dirname(directory))
-        with contextlib.suppress(FileExistsError):
-            os.mkdir(directory, 0o700)
-
-
 def write_atomically(path: str, content: bytes) -> None:
     """Atomically write a file with mode 0600 in a directory with mode 0700."""
     write_files_atomically({path: content})
@@ -429,7 +421,7 @@ def write_files_atomically(contents: Mapping[str, bytes]) -> None:
     temporaries: dict[str, str] = {}
     try:
         for path, content in contents.items():
-            create_private_directory(os.path.dirname(path))
+            create_directories(os.path.dirname(path), 0o700)
             handle, temporaries[path] = tempfile.mkstemp(dir=os.path.dirname(path), prefix=".new-")
             with os.fdopen(handle, "wb") as stream:
                 stream.write(content)
@@ -453,7 +445,7 @@ def lock_directory(directory: str, check_mode: bool) -> Iterator[None]:
         yield
         return
     if not check_mode:
-        create_private_directory(directory)
+        create_directories(directory, 0o700)
     handle = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
     try:
         fcntl.flock(handle, fcntl.LOCK_EX)
@@ -463,10 +455,10 @@ def lock_directory(directory: str, check_mode: bool) -> Iterator[None]:
 
 
 def read_rotation_state(directory: str) -> RotationState:
-    """Return the directory's rotation state. Raises AggregateError if the state file cannot be read."""
+    """Return the directory's rotation state. Raises OperationError if the state file cannot be read."""
     path = os.path.join(directory, STATE_FILE)
     content = read_if_exists(path)
     try:
         return RotationState.from_json(content.decode()) if content is not None else RotationState()
     except ValueError as error:
-        raise AggregateError([f"{path} cannot be read ({error}). Restore it from a backup."]) from error
+        raise OperationError(f"{path} cannot be read ({error}). Restore it from a backup.") from error

@@ -211,22 +211,22 @@ def test_ca_key_is_required_only_to_issue_certificates(tmp_path):
     provide(tmp_path)
     (tmp_path / "ca.key").unlink()
     assert provide(tmp_path).issued == {}
-    with pytest.raises(AggregateError, match="Restore it to"):
+    with pytest.raises(OperationError, match="Restore it to"):
         provide(tmp_path, desired_items={"etcd": dataclasses.replace(DESIRED, common_name="node2")})
 
 
 def test_expiring_ca_is_rejected_instead_of_causing_endless_renewals(tmp_path):
-    with pytest.raises(AggregateError, match="Create a new CA"):
+    with pytest.raises(OperationError, match="Create a new CA"):
         provide(tmp_path, terms=dataclasses.replace(TERMS, ca_days=20))
 
 
 def test_renewal_period_longer_than_the_lifetime_is_rejected(tmp_path):
-    with pytest.raises(AggregateError, match="every run"):
+    with pytest.raises(OperationError, match="every run"):
         provide(tmp_path, terms=dataclasses.replace(TERMS, renew_days=365))
 
 
 def test_every_problem_in_an_external_directory_is_reported(tmp_path):
-    with pytest.raises(AggregateError, match=r"ca\.crt is missing"):
+    with pytest.raises(OperationError, match=r"ca\.crt is missing"):
         load_external_certificates(str(tmp_path), "node1", {"etcd": DESIRED}, NOW)
     provide(tmp_path)
     assert load_external_certificates(str(tmp_path), "node1", {"etcd": DESIRED}, NOW).issued == {}

@@ -3,24 +3,19 @@
 
 from __future__ import annotations
 
-import datetime
 from pathlib import Path
 
 import pytest
 from ansible_collections.holdfast.persistence.plugins.action._tls_files import load_or_issue_certificates
-from ansible_collections.holdfast.persistence.plugins.module_utils.errors import AggregateError
-
-NOW = datetime.datetime(2026, 1, 1, tzinfo=datetime.UTC)
+from ansible_collections.holdfast.persistence.plugins.module_utils.errors import OperationError
 
 
-def params(directory: Path) -> dict[str, object]:
-    """Options of the action for a host with one certificate."""
+def build_plan(directory: Path) -> dict[str, object]:
+    """Return the plan of a host with one certificate."""
     element = {"service": "etcd", "common_name": "node1", "names": ["node1"], "usages": ["server"], "owner": "root"}
-    return {
+    tls = {
         "provider": "internal",
-        "directory": str(directory),
-        "host": "node1",
-        "organization": "orders",
+        "dir": str(directory),
         "certificates": [element],
         "clients": [],
         "formats": {},
@@ -31,25 +26,26 @@ def params(directory: Path) -> dict[str, object]:
         "revoked": [],
         "keys_dir": "",
     }
+    return {"name": "orders", "tls": tls}
 
 
 def test_directory_not_matching_the_cluster_is_rejected_without_changes(tmp_path: Path) -> None:
     directory = tmp_path / "tls"
     with pytest.raises(
-        AggregateError, match=r"tls/ca.crt is missing. Only site.yml can create a CA.*Copy the secrets directory"
+        OperationError, match=r"tls/ca.crt is missing. Only site.yml can create a CA.*Copy the secrets directory"
     ):
-        load_or_issue_certificates(params(directory), check_mode=False, now=NOW)
+        load_or_issue_certificates(build_plan(directory), "node1", check_mode=False)
     assert not directory.exists()
 
 
 def test_new_cluster_gets_a_ca_that_the_next_run_reuses(tmp_path: Path) -> None:
-    made = load_or_issue_certificates(params(tmp_path / "tls"), check_mode=False, now=NOW, may_create_ca=True)
-    again = load_or_issue_certificates(params(tmp_path / "tls"), check_mode=False, now=NOW)
+    made = load_or_issue_certificates(build_plan(tmp_path / "tls"), "node1", check_mode=False, may_create_ca=True)
+    again = load_or_issue_certificates(build_plan(tmp_path / "tls"), "node1", check_mode=False)
     assert made.ca is not None
     assert (again.ca, again.issued) == (made.ca, {})
 
 
 def test_check_mode_reports_certificates_and_creates_nothing(tmp_path: Path) -> None:
-    found = load_or_issue_certificates(params(tmp_path / "tls"), check_mode=True, now=NOW)
+    found = load_or_issue_certificates(build_plan(tmp_path / "tls"), "node1", check_mode=True)
     assert set(found.issued) == {"ca", "clients-ca", "etcd"}
     assert not (tmp_path / "tls").exists()

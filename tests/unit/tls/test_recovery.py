@@ -57,7 +57,7 @@ def test_certificates_are_kept_until_the_new_ca_is_trusted(tmp_path: Path) -> No
     assert recover_tls_directory(str(directory), "node1", files, build_options(LATER)) == []
 
     def take(step: str) -> HostCertificates:
-        rotation = CertificateRotation(str(directory), "lab", LATER, 3650, False)
+        rotation = CertificateRotation(str(directory), IssuanceOptions("lab", LATER, 365, 30, 3650), False)
         rotation.start_step(step)
         outcome = provide(directory)
         rotation.mark_step_verified(step)
@@ -92,5 +92,5 @@ def test_killed_recovery_is_completed(tmp_path: Path, monkeypatch: pytest.Monkey
         recover_tls_directory(str(directory), "node1", files, build_options(LATER))
     monkeypatch.setattr(recovery, "write_atomically", write)
     recover_tls_directory(str(directory), "node1", files, build_options(LATER))
-    CertificateRotation(str(directory), "lab", LATER, 3650, False).start_step("begin")
+    CertificateRotation(str(directory), IssuanceOptions("lab", LATER, 365, 30, 3650), False).start_step("begin")
     assert provide(directory).issued == {}

@@ -8,7 +8,7 @@ import shutil
 import subprocess
 
 import pytest
-from ansible_collections.holdfast.persistence.plugins.module_utils.errors import AggregateError
+from ansible_collections.holdfast.persistence.plugins.module_utils.errors import AggregateError, OperationError
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.certificates import DesiredCertificate
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.revocation import parse_serial_numbers
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.rotation import CertificateRotation
@@ -59,14 +59,14 @@ def test_keys_are_needed_only_if_the_list_changes(tmp_path, revoked):
     (tmp_path / "ca.key").unlink()
     again = provide(tmp_path, revoked=revoked)
     assert (again.issued, again.revoked) == ({}, first.revoked)
-    with pytest.raises(AggregateError, match="the CA key is not available"):
+    with pytest.raises(OperationError, match="the CA key is not available"):
         provide(tmp_path, revoked=revoked | {7})
 
 
 def test_every_rotation_step_has_the_crls_for_the_next_one(tmp_path, revoked):
     before = provide(tmp_path, revoked=revoked)
     for step in ("begin", "switch", "finish"):
-        rotation = CertificateRotation(str(tmp_path), "lab", NOW, 3650, check_mode=False)
+        rotation = CertificateRotation(str(tmp_path), IssuanceOptions("lab", NOW, 365, 30, 3650), check_mode=False)
         rotation.start_step(step)
         after = provide(tmp_path, revoked=revoked)
         rotation.mark_step_verified(step)
@@ -84,17 +84,17 @@ def test_invalid_serial_number_is_rejected(text):
 
 def test_second_site_receives_certificates_but_no_ca_keys(tmp_path):
     first, second = tmp_path / "first", tmp_path / "second"
-    with pytest.raises(AggregateError, match=r"does not contain ca\.crt"):
-        provide(second, keys=str(first))
+    with pytest.raises(OperationError, match=r"does not contain ca\.crt"):
+        provide(second, keys_dir=str(first))
     provide(first)
-    with pytest.raises(AggregateError, match="do not match those in tls_keys_dir"):
-        provide(second, keys=str(first))
+    with pytest.raises(OperationError, match="do not match those in tls_keys_dir"):
+        provide(second, keys_dir=str(first))
     second.mkdir()
     for path in first.glob("*ca.crt"):
         shutil.copy(path, second)
-    with pytest.raises(AggregateError, match="tls_keys_dir"):
+    with pytest.raises(OperationError, match="tls_keys_dir"):
         provide(second)
-    assert set(provide(second, keys=str(first)).issued) == {"etcd", "clients/app"}
+    assert set(provide(second, keys_dir=str(first)).issued) == {"etcd", "clients/app"}
     assert openssl(second, "verify", "-CAfile", first / "ca.crt", "hosts/node1/etcd.pem").endswith(": OK")
     assert not list(second.glob("*.key"))
     assert provide(second).issued == {}

@@ -9,7 +9,7 @@ import os
 import subprocess
 
 import pytest
-from ansible_collections.holdfast.persistence.plugins.module_utils.errors import AggregateError
+from ansible_collections.holdfast.persistence.plugins.module_utils.errors import OperationError
 from ansible_collections.holdfast.persistence.plugins.module_utils.host.tls.endpoints import (
     HandshakeResult,
     ProbeResult,
@@ -64,7 +64,7 @@ def provide(directory, now=LATER):
 
 
 def rotate(directory, now=LATER, check_mode=False):
-    return CertificateRotation(str(directory), "lab", now, 3650, check_mode)
+    return CertificateRotation(str(directory), IssuanceOptions("lab", now, 365, 30, 3650), check_mode)
 
 
 def get_issuer(pem, certificate):
@@ -132,7 +132,7 @@ def test_single_ca_layout_is_rejected_without_changes(tmp_path, act):
     for end in ("key", "crt"):
         (tmp_path / f"clients-ca.{end}").unlink()
     before = {path: path.read_bytes() for path in tmp_path.rglob("*") if path.is_file()}
-    with pytest.raises(AggregateError, match=r"single CA .* Run release 0\.3 \(commit 1dde22a7\) first"):
+    with pytest.raises(OperationError, match=r"single CA .* Run release 0\.3 \(commit 1dde22a7\) first"):
         act(tmp_path)
     assert {path: path.read_bytes() for path in tmp_path.rglob("*") if path.is_file()} == before
 
@@ -165,18 +165,18 @@ def test_additional_operator_cas_remain_trusted(tmp_path):
 def test_servers_are_probed_with_the_new_and_old_cas(tmp_path):
     provide(tmp_path, NOW)
     (old,) = read_trusted(tmp_path)
-    assert issue_probe_certificates(str(tmp_path), "lab", LATER) == (RotationState(), {})
+    assert issue_probe_certificates(str(tmp_path), "lab", LATER) == {}
     rotate(tmp_path).start_step("begin")
-    _state, pems = issue_probe_certificates(str(tmp_path), "lab", LATER)
+    pems = issue_probe_certificates(str(tmp_path), "lab", LATER)
     assert list(pems) == ["trusted", "clients_trusted"]
     assert get_issuer(pems["trusted"], read_trusted(tmp_path)[1])
     assert get_issuer(pems["clients_trusted"], read_trusted(tmp_path, "clients-ca")[1])
     rotate(tmp_path).mark_step_verified("begin")
     rotate(tmp_path).start_step("switch")
-    assert issue_probe_certificates(str(tmp_path), "lab", LATER)[1] == {}
+    assert issue_probe_certificates(str(tmp_path), "lab", LATER) == {}
     rotate(tmp_path).mark_step_verified("switch")
     rotate(tmp_path).start_step("finish")
-    _state, pems = issue_probe_certificates(str(tmp_path), "lab", LATER)
+    pems = issue_probe_certificates(str(tmp_path), "lab", LATER)
     assert list(pems) == ["distrusted", "clients_distrusted"]
     assert get_issuer(pems["distrusted"], old)
 
@@ -225,14 +225,14 @@ def test_check_mode_touches_nothing(tmp_path):
     provide(tmp_path, NOW)
     before = {path: path.read_bytes() for path in tmp_path.rglob("*") if path.is_file()}
     taken = rotate(tmp_path, check_mode=True).start_step("begin")
-    assert "trust the new CA for clients" in taken.actions
+    assert "trust the new CA for clients" in taken
     assert {path: path.read_bytes() for path in tmp_path.rglob("*") if path.is_file()} == before
 
 
 def test_missing_key_is_rejected_before_any_change(tmp_path):
     provide(tmp_path, NOW)
     (tmp_path / "ca.key").unlink()
-    with pytest.raises(AggregateError, match=r"ca\.key is missing\. Restore it"):
+    with pytest.raises(OperationError, match=r"ca\.key is missing\. Restore it"):
         rotate(tmp_path).start_step("begin")
     assert not (tmp_path / "rotation.json").exists()
 
@@ -341,7 +341,7 @@ def test_no_step_of_a_rotation_leaves_a_readable_key(tmp_path, monkeypatch):
         rotate(tmp_path).start_step(step)
         assert list_unencrypted_keys(tmp_path) == []
         pems = provide(tmp_path).pems
-        assert step == "switch" or issue_probe_certificates(str(tmp_path), "lab", LATER)[1]
+        assert step == "switch" or issue_probe_certificates(str(tmp_path), "lab", LATER)
         rotate(tmp_path).mark_step_verified(step)
     assert get_issuer(pems["etcd"], *read_trusted(tmp_path))
 
@@ -351,13 +351,13 @@ def test_passphrase_is_needed_only_to_issue(tmp_path, monkeypatch):
     before = provide(tmp_path)
     monkeypatch.delenv(VARIABLE)
     assert provide(tmp_path).pems == before.pems
-    with pytest.raises(AggregateError, match=f"must be issued.*set {VARIABLE}"):
+    with pytest.raises(OperationError, match=f"must be issued.*set {VARIABLE}"):
         provide(tmp_path, LATER + datetime.timedelta(days=350))
-    with pytest.raises(AggregateError, match=f"ca.key is encrypted. Set {VARIABLE}"):
+    with pytest.raises(OperationError, match=f"ca.key is encrypted. Set {VARIABLE}"):
         rotate(tmp_path).start_step("begin")
     for wrong, reported in ((PASSPHRASE.upper(), "Cannot decrypt"), ("short", "has 5 characters")):
         monkeypatch.setenv(VARIABLE, wrong)
-        with pytest.raises(AggregateError, match=reported):
+        with pytest.raises(OperationError, match=reported):
             provide(tmp_path)
     assert sorted(os.listdir(tmp_path)) == FILES
 
@@ -368,7 +368,7 @@ def test_client_certificates_can_have_a_shorter_lifetime(tmp_path):
             str(tmp_path), IssuanceOptions("lab", NOW, 365, 30, 3650, days), False
         ).ensure_certificates("node1", DESIRED_STATES, CLIENTS)
 
-    with pytest.raises(AggregateError, match="tls_client_days is 30"):
+    with pytest.raises(OperationError, match="tls_client_days is 30"):
         provided(30)
     pems = provided(60).pems["etcd"], client(tmp_path)
     assert [(parse_leaf_certificate(pem.encode()).certificate.not_valid_after_utc - NOW).days for pem in pems] == [
