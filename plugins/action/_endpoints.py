@@ -24,7 +24,7 @@ from ..plugin_utils.model.inventory import load_cluster
 from ..plugin_utils.model.schema import User
 from ..plugin_utils.remote_action import RemoteAction
 from ..plugin_utils.secrets import resolver
-from ..plugin_utils.tls.store import read_if_exists, write_atomically
+from ..plugin_utils.tls.store import read_file_if_exists, write_file_atomically
 
 # Maps each output file name to the suffix of its source file in the client certificate directory.
 CERTIFICATE_FILES = {"client.crt": ".crt", "client.key": ".key"}
@@ -195,16 +195,16 @@ class EndpointBuilder:
 
     def read_certificates(self, application):
         """Return the application's certificate files. Raises OperationError if the CA, certificate or key is missing."""
-        found = {"ca.crt": read_if_exists(os.path.join(self._settings.tls_dir, "ca.crt"))}
+        found = {"ca.crt": read_file_if_exists(os.path.join(self._settings.tls_dir, "ca.crt"))}
         base = os.path.join(self._settings.tls_dir, "clients", application.name)
-        found |= {name: read_if_exists(base + ending) for name, ending in CERTIFICATE_FILES.items()}
+        found |= {name: read_file_if_exists(base + ending) for name, ending in CERTIFICATE_FILES.items()}
         missing = [name for name, content in found.items() if content is None]
         if missing:
             raise OperationError(
                 f"Cannot find {', '.join(missing)} for {application.name} at {base}",
                 "Run site.yml to issue the certificates, or provide the files yourself if tls_provider is set to 'own'.",
             )
-        found |= {name: read_if_exists(base + ending) for name, ending in OTHER_FORMS.items()}
+        found |= {name: read_file_if_exists(base + ending) for name, ending in OTHER_FORMS.items()}
         return {name: content for name, content in found.items() if content is not None}
 
 
@@ -231,7 +231,7 @@ def reject_unmanaged_files(contents):
     """Raise OperationError if writing would overwrite unmanaged files, such as an application's own settings."""
     for directory in contents:
         there = [name for name in sorted(KNOWN_FILES) if os.path.lexists(os.path.join(directory, name))]
-        first = read_if_exists(os.path.join(directory, MARKER_FILE)) or b""
+        first = read_file_if_exists(os.path.join(directory, MARKER_FILE)) or b""
         if there and client_config.NOTE.encode() not in first:
             raise OperationError(
                 f"{directory} contains files that endpoints.yml did not generate: {', '.join(there)}",
@@ -246,14 +246,14 @@ def write_endpoint_files(contents, check_mode):
         # Write the file with the ownership marker first so that an interrupted run can be repeated.
         for name in sorted(KNOWN_FILES | files.keys(), key=lambda name: (name != MARKER_FILE, name)):
             path = os.path.join(directory, name)
-            found = read_if_exists(path)
+            found = read_file_if_exists(path)
             if found == files.get(name):
                 continue
             changed.append(path)
             if check_mode:
                 continue
             if name in files:
-                write_atomically(path, files[name])
+                write_file_atomically(path, files[name])
             else:
                 os.unlink(path)
     return changed

@@ -35,7 +35,7 @@ class ActionModule(RemoteAction):
         readings = result["time"]
         known = [
             *_compute_clock_offset_bounds(before, after, readings["wall"], readings["elapsed"]),
-            *self._remeasure_clock_offset(),
+            *self._measure_clock_offset_with_date(),
         ]
         low, high = clock.intersect_offset_bounds(known) if known else (None, None)
         result["clock"] = {"low": low, "high": high} if known else None
@@ -93,7 +93,7 @@ class ActionModule(RemoteAction):
         listed = (target for job, targets in jobs.items() if job != "valkey" for target in targets)
         return [{key: target[key] for key in ("host", "address", "port")} for target in listed]
 
-    def _remeasure_clock_offset(self):
+    def _measure_clock_offset_with_date(self):
         """Return offset bounds measured with `date`, or an empty list if it does not support nanoseconds."""
         before = time.time()
         answer = self._low_level_execute_command("date +%s.%N", sudoable=False)

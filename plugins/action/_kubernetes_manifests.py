@@ -27,7 +27,7 @@ from ..plugin_utils.remote_action import RemoteAction
 from ..plugin_utils.secrets import resolver
 from ..plugin_utils.tls.action_support import require_cryptography
 from ..plugin_utils.tls.certificates import DesiredCertificate
-from ..plugin_utils.tls.store import CertificateStore, IssuanceOptions, read_if_exists
+from ..plugin_utils.tls.store import CertificateStore, IssuanceOptions, read_file_if_exists
 
 HOST = "kubernetes"
 CLIENT = "kubernetes"
@@ -152,12 +152,12 @@ def issue_certificates(builder: DeploymentBuilder, deployment, check_mode):
     if not leaves and not clients:
         return {}, {}
     outcome = CertificateStore(directory, terms, check_mode).ensure_certificates(HOST, leaves, clients)
-    found = {service: split_pem_bundle(outcome.ca, pem) for service, pem in outcome.pems.items()}
+    found = {service: split_pem_bundle(outcome.internal_ca_pem, pem) for service, pem in outcome.pems.items()}
     if is_migration:
-        pair = [read_if_exists(os.path.join(directory, "clients", CLIENT + end)) for end in (".key", ".crt")]
+        pair = [read_file_if_exists(os.path.join(directory, "clients", CLIENT + end)) for end in (".key", ".crt")]
         pem = None if None in pair else b"".join(filter(None, pair)).decode()
-        found["machines"] = split_pem_bundle(outcome.ca, pem)
-    return outcome.issued, found
+        found["machines"] = split_pem_bundle(outcome.internal_ca_pem, pem)
+    return outcome.issue_reasons, found
 
 
 def split_pem_bundle(ca_pem, pem):

@@ -35,7 +35,7 @@ class ActionModule(ActionBase):
             if options["step"] == "begin":
                 given = SecretResolver(self._loader, task_vars).resolve_refs(engine.get("given_passwords", {}))
                 new = (directory / f"{name}.next" for name in names)
-                require_strong_password(
+                require_strong_passwords(
                     {**given, **{str(path): read_text(str(path)).strip() for path in new if path.name in files}}
                 )
             changes, notice = rotation.plan_secret_file_changes(
@@ -50,7 +50,7 @@ class ActionModule(ActionBase):
         return {**result, "changed": bool(changes), "changes": [f"{one.verb} {one.target}" for one in changes]}
 
 
-def require_strong_password(passwords):
+def require_strong_passwords(passwords):
     """Raise OperationError if a password is weak."""
     if weak := rotation.list_weak_passwords(passwords):
         raise OperationError(

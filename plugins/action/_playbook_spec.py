@@ -60,7 +60,7 @@ class ActionModule(ActionBase):
             role: {name: option for entry in entries.values() for name, option in (entry.get("options") or {}).items()}
             for role, entries in role_specs.load_argument_specs().items()
         }
-        options, validation = specification.collect_options(playbook, specs), specs[playbook].validation
+        options, validation = specification.collect_playbook_options(playbook, specs), specs[playbook].validation
         given = get_extra_variables(self._loader)
         # Ansible rebuilds a host's variables on every hostvars access, so fetch them only once.
         hosts = {host: task_vars["hostvars"][host] for host in task_vars["groups"]["all"]}
@@ -80,7 +80,7 @@ class ActionModule(ActionBase):
             *names.check_variable_names(given, invoked, specs, roles, custom),
             *names.check_tag_names(tags, invoked, specs),
             *find_type_errors(given, roles),
-            *find_syntax_errors(tuple(validation.written_prefixes), self._loader, task_vars),
+            *find_grammar_violations(tuple(validation.written_prefixes), self._loader, task_vars),
         ]
         chosen = {}
         for name, option in options.items():
@@ -193,7 +193,7 @@ def find_type_errors(given, roles):
                 )
 
 
-def find_syntax_errors(prefixes, loader, task_vars):
+def find_grammar_violations(prefixes, loader, task_vars):
     """Return an error message for each role variable that has one of the prefixes and does not match its grammar."""
     found = {}
     for host in sorted({host for group in GROUPS for host in task_vars["groups"].get(group, ())} if prefixes else ()):

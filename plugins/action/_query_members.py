@@ -20,7 +20,7 @@ class ActionModule(RemoteAction):
         result = super().run(tmp, task_vars)
         _spec, options = self.validate_argument_spec(parse_argument_spec(DOCUMENTATION))
         errors = []
-        for candidate in expand_option_lists(options["candidates"]):
+        for candidate in transpose_candidate_options(options["candidates"]):
             name = ":".join(str(value) for value in candidate.values())
             try:
                 answer = self._execute_module(
@@ -31,11 +31,11 @@ class ActionModule(RemoteAction):
             if not answer.get("failed"):
                 kept = {key: value for key, value in answer.items() if not key.startswith("_") and key != "invocation"}
                 return {**result, "changed": False, "answered_by": name, "result": kept, "errors": errors}
-            errors.append(format_failure(name, answer))
+            errors.append(format_module_failure(name, answer))
         return {**result, "changed": False, "answered_by": "", "result": {}, "errors": errors}
 
 
-def format_failure(name, answer):
+def format_module_failure(name, answer):
     """Return a one-line error message for the module result `answer`.
 
     The message is prefixed with the candidate's `name` unless it already contains it. If the module failed to start, the last line of
@@ -46,7 +46,7 @@ def format_failure(name, answer):
     return message if not name or name in message else f"{name}: {message}"
 
 
-def expand_option_lists(candidates):
+def transpose_candidate_options(candidates):
     """Convert per-option value lists into one dict per candidate.
 
     Empty input yields a single candidate without options. Raises AnsibleActionFail if the lists differ in length.

@@ -62,7 +62,7 @@ def read_kit(path):
     """Return the contents of a kit. Raises OperationError, OSError."""
     with contextlib.suppress(AnsibleError, ValueError, LookupError, TypeError):
         kit = json.loads(create_vault_cipher().decrypt(Path(path).read_bytes()))
-        return {key: kit[key] for key in ("cluster_name", "secrets", *recovery_kit.STORES)}
+        return {key: kit[key] for key in ("cluster_name", "secrets", *recovery_kit.DESTINATION_VARIABLES)}
     raise OperationError(
         f"{path} is not a recovery kit, or {PASSPHRASE} contains the wrong passphrase", "Check the path and passphrase"
     )
@@ -89,7 +89,10 @@ def plan_kit_files(path, directory, inventory):
     text = (
         read_text(path) if old == inventory else create_vault_cipher().encrypt(json.dumps(inventory, indent=2)).decode()
     )
-    return {Path(path).absolute(): text, directory / recovery_kit.RECORD: recovery_kit.compute_kit_digest(inventory)}
+    return {
+        Path(path).absolute(): text,
+        directory / recovery_kit.DIGEST_FILE: recovery_kit.compute_kit_digest(inventory),
+    }
 
 
 def plan_restored_secrets(path, directory, inventory):
@@ -106,4 +109,4 @@ def plan_restored_secrets(path, directory, inventory):
             f"Restore the directory {directory}, or specify an up-to-date recovery kit with -e recovery_kit=PATH",
         )
     files = {directory / name: f"{kit['secrets'][name]}\n" for name in needed}
-    return {**files, directory / recovery_kit.RECORD: recovery_kit.compute_kit_digest(kit)} if path else {}
+    return {**files, directory / recovery_kit.DIGEST_FILE: recovery_kit.compute_kit_digest(kit)} if path else {}

@@ -44,7 +44,7 @@ class ActionModule(ActionBase):
             # A playbook that imports the roles directly has not run `_playbook_spec`.
             reject_renamed_variables([host.settings.variables.raw for host in hosts])
             cluster = inventory.build_cluster(hosts)
-            applications = read_app_users_and_certs(hosts[0].settings.cluster_secrets_dir)
+            applications = read_recorded_application_entries(hosts[0].settings.cluster_secrets_dir)
             for name in playing:
                 plans[name] = plan.build_host_plan(cluster, cluster.hosts[name], applications)
         except OperationError as error:
@@ -56,7 +56,7 @@ class ActionModule(ActionBase):
         return {**result, "changed": False, "plans": plans}
 
 
-def read_app_users_and_certs(secrets_dir):
+def read_recorded_application_entries(secrets_dir):
     """Return the users and certificates that applications have added in earlier runs, each as `VARIABLE NAME`."""
     path = os.path.join(secrets_dir, "applications")
     if not os.path.isfile(path):

@@ -109,7 +109,7 @@ class LockRenewer:
                 output = self._renew_lock(0 if is_urgent else self._lock["seconds"] / 6)
                 # Retry after an error. The lease runs out if the host stays unreachable.
                 if "lock=held" not in output:
-                    wait_until(self._is_update_due, RETRY_SECONDS, TICK_SECONDS)
+                    wait_until(self._has_run_state_changed, RETRY_SECONDS, TICK_SECONDS)
         self._run_script(RELEASE, lambda: False)
 
     def _renew_lock(self, seconds):
@@ -123,7 +123,9 @@ class LockRenewer:
         ]
         variables = {"ticks": int(seconds / TICK_SECONDS), "tick": TICK_SECONDS, "disruptions": " ".join(ages)}
         # Only the wait is interrupted, so that frequent changes cannot prevent a renewal.
-        output = self._run_script(RENEW, lambda: seconds and self._is_update_due(), seconds, alone=alone, **variables)
+        output = self._run_script(
+            RENEW, lambda: seconds and self._has_run_state_changed(), seconds, alone=alone, **variables
+        )
         if "lock=held" in output or "lock=unneeded" in output:
             run_state.extend_run_lock_lease(self._host, sent + LEASE_SHARE * self._lock["seconds"])
             self._published = self._disruptions
@@ -133,7 +135,7 @@ class LockRenewer:
             run_state.abort_playbook_run(self._main, describe_lost_lock(self._host, self._lock["id"], output))
         return output
 
-    def _is_update_due(self):
+    def _has_run_state_changed(self):
         """Return whether the run has ended or its disruptions have changed."""
         return has_run_exited(self._lock["id"]) or run_state.read_service_disruptions() != self._disruptions
 

@@ -20,7 +20,7 @@ from ..plugin_utils.arguments import parse_argument_spec
 from ..plugin_utils.builtin_types import to_builtin
 from ..plugin_utils.operations.framework import JsonArgument, StepHost
 from ..plugin_utils.operations.journal import Journal
-from ..plugin_utils.run_state import require_lease
+from ..plugin_utils.run_state import require_run_lock_lease
 from ..plugin_utils.secret_references import reject_secret_references
 from ..plugin_utils.secrets.resolver import SecretResolver
 
@@ -42,7 +42,7 @@ class ActionModule(ActionBase):
         options, main = to_builtin(task_vars["__options"]), get_main_pid()
         step = journal.choose_next_request(options)
         for task in step.list_tasks(StepHost(host, task_vars["cluster_plan"], options)):
-            require_lease(main)
+            require_run_lock_lease(main)
             merged = merge_results(merged, self._run_task(task, task_vars))
             if merged.get("failed"):
                 return merged

@@ -17,7 +17,7 @@ from ..plugin_utils.remote_action import RemoteAction
 from ..plugin_utils.secrets.recovery import extract_secrets, is_same_secret
 from ..plugin_utils.tls.action_support import build_issuance_options
 from ..plugin_utils.tls.recovery import recover_tls_directory
-from ..plugin_utils.tls.store import read_if_exists, write_atomically
+from ..plugin_utils.tls.store import read_file_if_exists, write_file_atomically
 
 
 def store_missing_secrets(directory: str, found: dict[str, str], check_mode: bool) -> list[str]:
@@ -25,11 +25,11 @@ def store_missing_secrets(directory: str, found: dict[str, str], check_mode: boo
     written, conflicting = [], []
     for name, value in sorted(found.items()):
         path = os.path.join(directory, name)
-        stored = read_if_exists(path)
+        stored = read_file_if_exists(path)
         if stored is None:
             written.append(name)
             if not check_mode:
-                write_atomically(path, f"{value}\n".encode())
+                write_file_atomically(path, f"{value}\n".encode())
         elif not is_same_secret(stored.decode().strip(), value):
             conflicting.append(name)
     if conflicting:

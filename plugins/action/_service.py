@@ -44,9 +44,9 @@ class ActionModule(ServiceDeployAction):
                 )
         except OperationError as error:
             raise AnsibleActionFail(str(error)) from None
-        arguments["files"] = [self._render_content(file) for file in arguments["files"]]
+        arguments["files"] = [self._render_file_content(file) for file in arguments["files"]]
         host, start = self._task.delegate_to or task_vars["inventory_hostname"], time.time()
-        result = self.apply(arguments, task_vars, options["compare_saved"])
+        result = self.apply_service_request(arguments, task_vars, options["compare_saved"])
         for name, unit in result.get("units", {}).items():
             if (
                 "restart" in unit["actions"]
@@ -56,7 +56,7 @@ class ActionModule(ServiceDeployAction):
                 run_state.record_disruption_end(host, name)
         return result
 
-    def _render_content(self, entry):
+    def _render_file_content(self, entry):
         file = {key: value for key, value in entry.items() if key not in ("template", "vars", "src", "lines")}
         if "template" in entry:
             file["content"] = render_template(

@@ -18,7 +18,7 @@ from ..plugin_utils.builtin_types import to_builtin
 from ..plugin_utils.operations import preconditions
 from ..plugin_utils.remote_action import RemoteAction
 from ..plugin_utils.secrets.resolver import SecretResolver
-from ._query_members import expand_option_lists, format_failure
+from ._query_members import format_module_failure, transpose_candidate_options
 
 
 class ActionModule(RemoteAction):
@@ -73,7 +73,7 @@ class ActionModule(RemoteAction):
         if unverified := find_unverified_requirements(members, host):
             wanted["requirements"] = to_builtin({**queries["requirements"], "required": unverified})
         requests = {
-            name: {"candidates": expand_option_lists(value.pop("candidates", None)), "options": value}
+            name: {"candidates": transpose_candidate_options(value.pop("candidates", None)), "options": value}
             for name, value in wanted.items()
         }
         if not requests:
@@ -87,7 +87,7 @@ class ActionModule(RemoteAction):
         except AnsibleConnectionFailure as error:
             answer = {"failed": True, "msg": str(error)}
         if answer.get("failed"):
-            return {**result, "errors": [format_failure("", answer)]}
+            return {**result, "errors": [format_module_failure("", answer)]}
         return {**result, "answers": answer["answers"]}
 
     def _check_backup_destinations(self, checks, task_vars):
@@ -100,7 +100,10 @@ class ActionModule(RemoteAction):
             raise AnsibleActionFail(str(error)) from None
         arguments = targets.build_local_query_arguments("destinations", **{**query, "checks": checks})
         done = self._execute_module("holdfast.persistence._status", arguments, task_vars=task_vars)
-        answer = done.get("answers", {}).get("destinations") or {"errors": [format_failure("", done)], "result": {}}
+        answer = done.get("answers", {}).get("destinations") or {
+            "errors": [format_module_failure("", done)],
+            "result": {},
+        }
         problems = [f"Cannot check the backup destinations: {error}." for error in answer["errors"]]
         for one in answer["result"].get("findings", ()):
             problems.append(f"Backup destination {one['where']}: {one['found']}. {one['remedy']}")
@@ -115,7 +118,7 @@ class ActionModule(RemoteAction):
         )
         answer = done.get("answers", {}).get(name, {})
         if done.get("failed") or answer["errors"]:
-            raise AnsibleActionFail("; ".join(answer.get("errors", ())) or format_failure("", done))
+            raise AnsibleActionFail("; ".join(answer.get("errors", ())) or format_module_failure("", done))
         return {"changed": False, **answer["result"]}
 
 

@@ -59,10 +59,13 @@ def build_file_arguments(plan: dict, outcome: HostCertificates) -> tuple[list[di
     dest = plan["tls_dir"]
     owners = {entry["service"]: entry["owner"] for entry in plan["tls"]["certificates"]}
     files: list[dict] = [{"path": dest, "mode": "0755"}]
-    if outcome.revoked:
-        files.append({"path": os.path.join(dest, revocation.FILE), "content": outcome.revoked, "mode": "0644"})
+    if outcome.crl_pem:
+        files.append({"path": os.path.join(dest, revocation.FILE), "content": outcome.crl_pem, "mode": "0644"})
     pending = []
-    contents = [("ca.crt", outcome.ca, "root", "0644"), ("both-ca.crt", outcome.both, "root", "0644")]
+    contents = [
+        ("ca.crt", outcome.internal_ca_pem, "root", "0644"),
+        ("both-ca.crt", outcome.combined_ca_pem, "root", "0644"),
+    ]
     contents += [(name + ".pem", pem, owners[name], "0600") for name, pem in outcome.pems.items()]
     for name, content, owner, mode in contents:
         path = os.path.join(dest, name)
@@ -89,12 +92,12 @@ class ActionModule(ServiceDeployAction):
                 plan, task_vars["inventory_hostname"], self._task.check_mode, may_create_ca
             )
         files, pending = build_file_arguments(plan, outcome)
-        result = self.apply({"files": files}, task_vars)
+        result = self.apply_service_request({"files": files}, task_vars)
         if result.get("failed"):
             return result
-        lines = [f"# {name} is issued: {reason}\n" for name, reason in outcome.issued.items()]
-        lines += [f"# {name} is encrypted\n" for name in outcome.encrypted]
-        result["issued"] = outcome.issued
+        lines = [f"# {name} is issued: {reason}\n" for name, reason in outcome.issue_reasons.items()]
+        lines += [f"# {name} is encrypted\n" for name in outcome.encrypted_key_files]
+        result["issued"] = outcome.issue_reasons
         result["changed"] = bool(result.get("changed") or lines)
         result["changed_paths"] = [*result.get("changed_paths", []), *pending]
         if lines:

@@ -33,7 +33,7 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
 
-def describe_lockout(connection: str, host: Mapping[str, Any]) -> str:
+def describe_ssh_lockout(connection: str, host: Mapping[str, Any]) -> str:
     """Return why host_firewall would reject a connection, or an empty string."""
     if not connection:
         return ""
@@ -67,4 +67,4 @@ class FilterModule:
     """Ansible filter plugin."""
 
     def filters(self) -> dict[str, Callable[..., Any]]:
-        return {"_firewall_lockout_error": describe_lockout}
+        return {"_firewall_lockout_error": describe_ssh_lockout}

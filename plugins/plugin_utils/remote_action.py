@@ -15,7 +15,7 @@ class RemoteAction(ActionBase):
     def _execute_module(self, *args, **kwargs):
         result = super()._execute_module(*args, **kwargs)
         if result.get("changed") or result.get("failed"):
-            run_state.CHANGED.touch()
+            run_state.CHANGE_MARKER.touch()
         return result
 
     def _low_level_execute_command(self, cmd, *args, in_data=None, **kwargs):

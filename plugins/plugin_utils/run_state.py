@@ -32,10 +32,10 @@ STOP_REASON = RUN_DIRECTORY / "holdfast-stop-reason"
 # How long a task waits for a renewal, in seconds. After a reboot of the only lock host, the connection must first time out.
 RENEWAL_TIMEOUT = 120
 # Exists once a module of the collection has changed something or failed, on any host.
-CHANGED = RUN_DIRECTORY / "holdfast-changed"
+CHANGE_MARKER = RUN_DIRECTORY / "holdfast-changed"
 # One directory per host, with the result of each request that the host satisfies (service_action.py), and their lifetime in seconds.
-SATISFIED = RUN_DIRECTORY / "holdfast-satisfied"
-SATISFIED_SECONDS = 120
+CACHED_RESULTS = RUN_DIRECTORY / "holdfast-satisfied"
+CACHED_RESULT_SECONDS = 120
 
 
 def extend_run_lock_lease(host: str, until: float) -> bool:
@@ -62,7 +62,7 @@ def abort_playbook_run(main: int, reason: str) -> None:
     os.kill(main, signal.SIGUSR2)
 
 
-def require_lease(main: int) -> None:
+def require_run_lock_lease(main: int) -> None:
     """Return once this worker of the ansible-playbook process `main` may start a task. Otherwise, end the worker and the run."""
     # The lease may have expired, for example while a laptop was suspended.
     if get_main_pid() == main and (not LEASES.exists() or (has_run_lock_lease() and not STOP_REASON.exists())):
@@ -98,7 +98,7 @@ def install_abort_hooks() -> None:
         sys.exit(2)
 
     signal.signal(signal.SIGUSR2, exit_with_reason)
-    register_worker_hook(lambda: require_lease(main))
+    register_worker_hook(lambda: require_run_lock_lease(main))
 
 
 def record_disruption_start(host: str, service: str, start: float) -> bool:
@@ -126,12 +126,12 @@ def read_service_disruptions() -> set[tuple[str, float, bool]]:
 
 def is_run_unchanged() -> bool:
     """Return whether no module of the collection has changed anything or failed in this run."""
-    return not CHANGED.exists()
+    return not CHANGE_MARKER.exists()
 
 
 def cache_unchanged_results(host: str, results: Mapping[str, Mapping[str, Any]]) -> None:
     """Record the results of the requests that a host satisfies, by digest, in place of any earlier ones."""
-    directory = SATISFIED / quote(host, safe="")
+    directory = CACHED_RESULTS / quote(host, safe="")
     if directory.exists():
         shutil.rmtree(directory)
     directory.mkdir(parents=True)
@@ -141,13 +141,13 @@ def cache_unchanged_results(host: str, results: Mapping[str, Mapping[str, Any]])
 
 def has_cached_results(host: str) -> bool:
     """Return whether cache_unchanged_results has been called for a host."""
-    return (SATISFIED / quote(host, safe="")).exists()
+    return (CACHED_RESULTS / quote(host, safe="")).exists()
 
 
 def pop_cached_result(host: str, digest: str) -> dict[str, Any]:
     """Remove and return the result of a request, or return an empty dictionary if it is unknown or may be out of date."""
-    path = SATISFIED / quote(host, safe="") / digest
-    if not (is_run_unchanged() and path.exists() and time.time() - path.stat().st_mtime < SATISFIED_SECONDS):
+    path = CACHED_RESULTS / quote(host, safe="") / digest
+    if not (is_run_unchanged() and path.exists() and time.time() - path.stat().st_mtime < CACHED_RESULT_SECONDS):
         return {}
     result: dict[str, Any] = json.loads(path.read_text(encoding="utf-8"))
     path.unlink()

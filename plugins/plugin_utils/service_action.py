@@ -21,7 +21,7 @@ MODULE = "holdfast.persistence._service_apply"
 class ServiceDeployAction(RemoteAction):
     """An action that deploys files, programs and units."""
 
-    def apply(
+    def apply_service_request(
         self, arguments: dict[str, Any], task_vars: dict[str, Any], compare_saved: bool = False
     ) -> dict[str, Any]:
         """Return the module's result for these arguments. If compare_saved is true, also check the requests of the later tasks."""

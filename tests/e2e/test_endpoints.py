@@ -24,7 +24,10 @@ from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications.
     ValkeyLogin,
 )
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.applications.client_config import render_client_files
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.certificates import encode_key_der, parse_key
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.certificates import (
+    encode_key_der,
+    parse_private_key,
+)
 from drivers.catalog import install_libraries
 from drivers.deployment import DATABASE, OWNER, Deployment
 from support import INVENTORIES, ROOT, clients, dotnet, packages
@@ -169,7 +172,7 @@ def write_settings(application: Application, directory: Path, ca: Path, pem: Pat
     for name, text in contents.items():
         (directory / name).write_text(text)
         (directory / name).chmod(0o600)
-    (directory / "client.der").write_bytes(encode_key_der(parse_key(key[0].encode())))
+    (directory / "client.der").write_bytes(encode_key_der(parse_private_key(key[0].encode())))
     return directory
 
 

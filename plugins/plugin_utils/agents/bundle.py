@@ -10,7 +10,7 @@ from pathlib import Path
 import yaml
 
 from ...module_utils.host.agents.layout import VERSION, render_main_module, render_version_file, to_module_name
-from .imports import NAMESPACE, ScriptDependencies, build_import_error, find_dependencies
+from .imports import NAMESPACE, ScriptDependencies, build_import_error, find_script_dependencies
 
 ROOT = Path(__file__).absolute().parents[3]
 UNIT_TYPES = ("path", "timer", "service")
@@ -58,7 +58,7 @@ def read_unit_files(name: str) -> dict[str, str]:
 @cache
 def find_agent_dependencies(name: str) -> ScriptDependencies:
     """Return the code that an agent imports. Raises OperationError."""
-    return find_dependencies(find_agent_source(name), read_collection_file)
+    return find_script_dependencies(find_agent_source(name), read_collection_file)
 
 
 @cache

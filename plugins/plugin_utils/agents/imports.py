@@ -36,7 +36,7 @@ class ScriptDependencies:
 
 
 @dataclass(frozen=True)
-class Import:
+class ImportedName:
     """A single import. name is empty if the module itself is imported."""
 
     module: str
@@ -44,7 +44,7 @@ class Import:
 
 
 @cache
-def parse_imports(path: str, text: str) -> list[Import]:
+def parse_imports(path: str, text: str) -> list[ImportedName]:
     """Return all runtime imports at any nesting level, excluding those used only for type checking.
 
     Raises OperationError for a dynamic import.
@@ -56,9 +56,9 @@ def parse_imports(path: str, text: str) -> list[Import]:
     while waiting:
         node = waiting.pop()
         if isinstance(node, ast.Import):
-            found += [Import(alias.name) for alias in node.names]
+            found += [ImportedName(alias.name) for alias in node.names]
         elif isinstance(node, ast.ImportFrom):
-            found += [Import(_resolve_relative_import(node, path), alias.name) for alias in node.names]
+            found += [ImportedName(_resolve_relative_import(node, path), alias.name) for alias in node.names]
         else:
             waiting += reversed(list(_list_nested_statements(node)))
     return found
@@ -86,7 +86,7 @@ def _resolve_relative_import(node: ast.ImportFrom, path: str) -> str:
     return ".".join([*package[: len(package) + 1 - node.level], *filter(None, [node.module])])
 
 
-def find_dependencies(path: str, read: Callable[[str], str | None]) -> ScriptDependencies:
+def find_script_dependencies(path: str, read: Callable[[str], str | None]) -> ScriptDependencies:
     """Return a script's transitive dependencies, excluding the script itself.
 
     path is relative to the collection root. read returns the content of a collection file, or None if it does not exist.
@@ -118,7 +118,7 @@ def find_dependencies(path: str, read: Callable[[str], str | None]) -> ScriptDep
     return ScriptDependencies(dict(sorted(files.items())), frozenset(external))
 
 
-def _list_imported_files(imported: Import, source: str, read: Callable[[str], str | None]) -> list[str]:
+def _list_imported_files(imported: ImportedName, source: str, read: Callable[[str], str | None]) -> list[str]:
     """Return the files loaded by an import: the module or package, its parent packages, and any imported submodule."""
     parts = tuple(imported.module.split("."))
     inside = "/".join(parts[len(NAMESPACE) :])

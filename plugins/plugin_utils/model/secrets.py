@@ -41,7 +41,7 @@ def build_existing_secrets_ref(*names: str) -> Section:
 
 def build_if_exists_ref(names: list[str], then: object, otherwise: object) -> Section:
     """Return a reference to one of two values, depending on whether any of the files exist."""
-    return {KEY: "conditional", "names": names, "then": then, "otherwise": otherwise}
+    return {KEY: "if_exists", "names": names, "then": then, "otherwise": otherwise}
 
 
 def build_secret_names_ref() -> Section:

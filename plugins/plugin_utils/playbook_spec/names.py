@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping
 
 from ..preflight.variables import find_similar_name
-from .specification import HELP, PlaybookSpec, collect_options
+from .specification import HELP, PlaybookSpec, collect_playbook_options
 
 # Minimum similarity for treating a name as a misspelling of a known one. A single missing, extra or wrong letter
 # in the shortest known name scores 0.9.
@@ -39,7 +39,7 @@ def check_variable_names(
     given: the names in `--extra-vars`. invoked: the invoked playbooks, empty if an external playbook imports ours.
     specs: all playbook specifications. role_options: the variables declared by each role. custom: the operator's custom variables.
     """
-    options = {name for playbook in invoked or specs for name in collect_options(playbook, specs)} | {HELP}
+    options = {name for playbook in invoked or specs for name in collect_playbook_options(playbook, specs)} | {HELP}
     elsewhere = {name: playbook for playbook, spec in specs.items() for name in spec.options}
     declared = {name for names in role_options.values() for name in names}
     prefixes = (
@@ -76,7 +76,7 @@ def check_required_groups(
 
     hosts lists the hosts matched by --limit. groups maps each inventory group to its hosts.
     """
-    for alternatives in spec.needs:
+    for alternatives in spec.required_groups:
         yield from _check_groups_have_hosts(alternatives, f"{spec.playbook}.yml", hosts, groups)
 
 

@@ -38,7 +38,7 @@ class ValidationPolicy:
 class PlaybookSpec:
     """A playbook specification, loaded from playbooks/specs/.
 
-    An option without a default may be omitted. Each entry of needs lists groups, at least one of which must be non-empty. For a
+    An option without a default may be omitted. In each entry of required_groups, at least one group must have hosts. For a
     single-host playbook, target contains the `option` that selects the host, the `tags` that apply to each group, and
     optionally the `dead_option` that declares the host lost.
     variants overrides `needs` and `hosts` when an `option` has a particular `value`.
@@ -50,7 +50,7 @@ class PlaybookSpec:
     options: Mapping[str, Mapping[str, Any]]
     includes: tuple[str, ...]
     tags: frozenset[str]
-    needs: tuple[tuple[str, ...], ...]
+    required_groups: tuple[tuple[str, ...], ...]
     target: Mapping[str, Any]
     hosts: HostPolicy
     variants: tuple[Mapping[str, Any], ...] = ()
@@ -70,7 +70,7 @@ def parse_spec(playbook: str, content: Mapping[str, Any]) -> PlaybookSpec:
         options=main["options"],
         includes=tuple(content.get("includes", ())),
         tags=frozenset(content.get("tags", ())),
-        needs=tuple(map(tuple, content.get("needs", ()))),
+        required_groups=tuple(map(tuple, content.get("needs", ()))),
         target=content.get("target", {}),
         hosts=HostPolicy(**content.get("hosts", {})),
         variants=tuple(content.get("variants", ())),
@@ -78,7 +78,7 @@ def parse_spec(playbook: str, content: Mapping[str, Any]) -> PlaybookSpec:
     )
 
 
-def collect_options(playbook: str, specs: Mapping[str, PlaybookSpec]) -> dict[str, Mapping[str, Any]]:
+def collect_playbook_options(playbook: str, specs: Mapping[str, PlaybookSpec]) -> dict[str, Mapping[str, Any]]:
     """Return a playbook's options by name, followed by those of the playbooks it includes."""
     own = specs[playbook]
     options = dict(own.options)
@@ -96,5 +96,7 @@ def select_spec_for_options(
         for one in (one for one in specs[name].variants if chosen.get(one["option"]) == one["value"]):
             if name != playbook:
                 raise OperationError(f"{one['option']}={one['value']} applies only to {name}.yml", "Remove it")
-            return replace(specs[name], needs=tuple(map(tuple, one["needs"])), hosts=HostPolicy(**one["hosts"]))
+            return replace(
+                specs[name], required_groups=tuple(map(tuple, one["needs"])), hosts=HostPolicy(**one["hosts"])
+            )
     return specs[playbook]

@@ -19,7 +19,7 @@ from ...module_utils.errors import OperationError
 from ...module_utils.postgresql import scram
 from ...module_utils.valkey.host.config import parse_config
 
-Pairs = Iterator[tuple[str, Any]]
+NamedSecrets = Iterator[tuple[str, Any]]
 
 VALKEY_CONFIG = re.compile(r"/etc/valkey/valkey-\d+\.conf")
 
@@ -45,7 +45,7 @@ def extract_secrets(
     verifiers has the names and verifiers of PostgreSQL users. Raises OperationError if a secret's name is not a valid file name.
     """
     users = frozenset(valkey_users)
-    readers: dict[str, Callable[[str], Pairs]] = {
+    readers: dict[str, Callable[[str], NamedSecrets]] = {
         "/etc/patroni/config.yml": _parse_patroni_secrets,
         "/etc/pgbouncer/userlist.txt": _parse_pgbouncer_secrets,
         "/etc/pgbackrest.conf": _parse_pgbackrest_secrets,
@@ -76,7 +76,7 @@ def extract_secrets(
     return found
 
 
-def _parse_patroni_secrets(text: str) -> Pairs:
+def _parse_patroni_secrets(text: str) -> NamedSecrets:
     settings = safe_load(text)
     yield "etcd_patroni", settings["etcd3"].get("password")
     yield "patroni", settings.get("restapi", {}).get("authentication", {}).get("password")
@@ -85,19 +85,19 @@ def _parse_patroni_secrets(text: str) -> Pairs:
         yield f"postgresql_{section}", logins[section].get("password")
 
 
-def _parse_pgbouncer_secrets(text: str) -> Pairs:
+def _parse_pgbouncer_secrets(text: str) -> NamedSecrets:
     for line in text.splitlines():
         words = [word.replace('""', '"') for word in _WORDS.findall(line)]
         if words[:1] in (["pgbouncer"], ["pgbouncer_console"]):
             yield words[0], words[1]
 
 
-def _parse_pgbackrest_secrets(text: str) -> Pairs:
+def _parse_pgbackrest_secrets(text: str) -> NamedSecrets:
     for name, passphrase in _PASSPHRASE.findall(text):
         yield f"pgbackrest_{name}", passphrase
 
 
-def _parse_backup_secrets(text: str) -> Pairs:
+def _parse_backup_secrets(text: str) -> NamedSecrets:
     settings = json.loads(text)
     yield "postgresql_dump", settings.get("postgresql", {}).get("password")
     yield "valkey_backup", settings.get("valkey", {}).get("password")
@@ -105,12 +105,12 @@ def _parse_backup_secrets(text: str) -> Pairs:
         yield f"offsite_{target['name']}", target.get("crypt_password") or target.get("digest_key")
 
 
-def _parse_valkey_secrets(text: str) -> Pairs:
+def _parse_valkey_secrets(text: str) -> NamedSecrets:
     settings = parse_config(text)
     yield "valkey_replication", settings.get("primaryauth") or settings.get("masterauth")
 
 
-def _parse_valkey_user_hashes(text: str, users: frozenset[str]) -> Pairs:
+def _parse_valkey_user_hashes(text: str, users: frozenset[str]) -> NamedSecrets:
     for line in text.splitlines():
         words = line.split()
         if words[:1] == ["user"] and words[1] in users:

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
 """The contents of a recovery kit: backup locations, credentials and passphrases. See docs/disaster_recovery.md.
 
-A kit contains `cluster_name`, the inventory values of the two STORES variables, and the generated passphrases under `secrets`.
+A kit contains `cluster_name`, the inventory values of the DESTINATION_VARIABLES, and the generated passphrases under `secrets`.
 """
 
 from __future__ import annotations
@@ -17,11 +17,21 @@ from ...module_utils.host.files.content import read_text
 from ..model.inventory import load_inventory_host
 
 Kit = dict[str, Any]
-STORES = ("pgbackrest_repositories", "backup_offsite")
+DESTINATION_VARIABLES = ("pgbackrest_repositories", "backup_offsite")
 # These select and decrypt the backups. Credentials and endpoints may have changed since the kit was written.
-IDENTITY = ("type", "bucket", "account", "container", "path", "prefix", "encrypt", "passphrase", "crypt_password")
+IDENTIFYING_KEYS = (
+    "type",
+    "bucket",
+    "account",
+    "container",
+    "path",
+    "prefix",
+    "encrypt",
+    "passphrase",
+    "crypt_password",
+)
 # File in the secrets directory that stores the digest of the most recently written or used kit.
-RECORD = ".recovery-kit"
+DIGEST_FILE = ".recovery-kit"
 
 
 def build_current_kit(loader: Any, task_vars: Mapping[str, Any]) -> tuple[Path, Kit]:
@@ -36,7 +46,7 @@ def build_current_kit(loader: Any, task_vars: Mapping[str, Any]) -> tuple[Path, 
     names += [f"offsite_{one['name']}" for one in offsite if not one.get("crypt_password")]
     secrets = {name: read_text(str(directory / name)).strip() for name in names}
     return directory, {
-        **{name: settings.evaluate_variable(name) for name in ("cluster_name", *STORES)},
+        **{name: settings.evaluate_variable(name) for name in ("cluster_name", *DESTINATION_VARIABLES)},
         "secrets": secrets,
     }
 
@@ -51,10 +61,10 @@ def find_inventory_mismatches(kit: Kit, inventory: Kit) -> Iterator[str]:
     if kit["cluster_name"] != inventory["cluster_name"]:
         yield f"The recovery kit is for cluster {kit['cluster_name']}, but cluster_name is {inventory['cluster_name']}"
         return
-    for variable in STORES:
+    for variable in DESTINATION_VARIABLES:
         saved = {entry["name"]: entry for entry in kit[variable]}
         for entry in inventory[variable]:
-            if keys := [key for key in IDENTITY if saved.get(entry["name"], entry).get(key) != entry.get(key)]:
+            if keys := [key for key in IDENTIFYING_KEYS if saved.get(entry["name"], entry).get(key) != entry.get(key)]:
                 yield f"The recovery kit has a different {' and '.join(keys)} for {entry['name']} in {variable}"
     for name, value in inventory["secrets"].items():
         if value and kit["secrets"].get(name, value) != value:
@@ -66,7 +76,7 @@ def find_inventory_mismatches(kit: Kit, inventory: Kit) -> Iterator[str]:
 
 def check_kit_is_current(directory: Path, kit: Kit) -> list[Finding]:
     """Return a finding if the most recently written kit is out of date."""
-    if read_text(str(directory / RECORD)) in ("", compute_kit_digest(kit)):
+    if read_text(str(directory / DIGEST_FILE)) in ("", compute_kit_digest(kit)):
         return []
     found = "the repository settings or passphrases have changed since the recovery kit was written"
     remedy = "Run recovery_kit.yml, and replace the stored copies of the kit."

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Resolve the references created by secrets.py, generating any missing secrets."""
+"""Resolve the references created by model/secrets.py, generating any missing secrets."""
 
 from __future__ import annotations
 
@@ -128,7 +128,7 @@ class SecretResolver:
         paths = (self._secrets_dir / name for name in reference["names"])
         return [path.read_text(encoding="utf-8").strip() for path in paths if path.is_file()]
 
-    def _resolve_conditional_ref(self, reference: Mapping[str, Any]) -> Any:
+    def _resolve_if_exists_ref(self, reference: Mapping[str, Any]) -> Any:
         return self.resolve_refs(reference["then" if self._resolve_existing_files_ref(reference) else "otherwise"])
 
     def _resolve_secret_names_ref(self, _reference: Mapping[str, Any]) -> list[str]:

@@ -47,6 +47,6 @@ def build_issuance_options(plan: Mapping[str, Any]) -> IssuanceOptions:
         renew_days=int(tls["renew_days"]),
         ca_days=int(tls["ca_days"]),
         client_days=int(tls["client_days"]),
-        revoked=parse_serial_numbers([str(serial) for serial in check_type_list(tls["revoked"])]),
+        revoked_serials=parse_serial_numbers([str(serial) for serial in check_type_list(tls["revoked"])]),
         keys_dir=check_type_path(tls["keys_dir"]),
     )

@@ -91,7 +91,7 @@ def split_dns_names_and_ips(names: Iterable[str]) -> tuple[frozenset[str], froze
 
 def parse_leaf_certificate(pem: bytes) -> LeafCertificate:
     """Parse a PEM file containing a key and certificates. Raises OperationError."""
-    key = parse_key(pem)
+    key = parse_private_key(pem)
     try:
         first, *chain = x509.load_pem_x509_certificates(pem)
     except (ValueError, TypeError) as error:
@@ -111,7 +111,7 @@ def parse_ca(certificates: bytes, key: bytes | None) -> CertificateAuthority:
     """Parse PEM-encoded CA certificates and an optional key. Raises OperationError."""
     try:
         loaded = tuple(x509.load_pem_x509_certificates(certificates))
-        private = parse_key(key) if key is not None else None
+        private = parse_private_key(key) if key is not None else None
     except (ValueError, OperationError) as error:
         raise OperationError(f"the CA cannot be read ({error})") from error
     ca = CertificateAuthority(loaded, private)
@@ -157,7 +157,7 @@ def find_san_and_usage_mismatches(leaf: LeafCertificate, desired: DesiredCertifi
     extra = sorted((found_names - names) | (found_addresses - addresses))
     if exact and extra:
         return f"has unexpected subject alternative names: {', '.join(extra)}"
-    found_usages = _get_key_usages(leaf.certificate)
+    found_usages = _get_extended_key_usages(leaf.certificate)
     lacking = [usage for usage in desired.usages if _to_usage_oid(usage) not in found_usages]
     if lacking:
         return f"is not valid for {' and '.join(lacking)} authentication"
@@ -185,7 +185,7 @@ def validate_external_certificate(
     return [*problems, use] if use else problems
 
 
-def parse_key(pem: bytes, passphrase: bytes | None = None) -> CertificateIssuerPrivateKeyTypes:
+def parse_private_key(pem: bytes, passphrase: bytes | None = None) -> CertificateIssuerPrivateKeyTypes:
     """Parse a PEM-encoded private key. Raises OperationError."""
     try:
         key = serialization.load_pem_private_key(pem, password=passphrase)
@@ -196,7 +196,7 @@ def parse_key(pem: bytes, passphrase: bytes | None = None) -> CertificateIssuerP
     return cast("CertificateIssuerPrivateKeyTypes", key)
 
 
-def generate_key() -> ec.EllipticCurvePrivateKey:
+def generate_private_key() -> ec.EllipticCurvePrivateKey:
     """Return a new private key."""
     return ec.generate_private_key(ec.SECP256R1())
 
@@ -229,7 +229,7 @@ def issue_certificate(
     if ca.key is None:
         raise OperationError("the CA key is not available")
     issuer = ca.signing_certificate
-    key = generate_key()
+    key = generate_private_key()
     end = min(now + datetime.timedelta(days=days), issuer.not_valid_after_utc)
     hosts, addresses = split_dns_names_and_ips(desired.names)
     alternatives: list[x509.GeneralName] = [x509.DNSName(name) for name in sorted(hosts)]
@@ -355,7 +355,7 @@ def _to_usage_oid(name: str) -> x509.ObjectIdentifier:
     return {"server": ExtendedKeyUsageOID.SERVER_AUTH, "client": ExtendedKeyUsageOID.CLIENT_AUTH}[name]
 
 
-def _get_key_usages(certificate: x509.Certificate) -> list[x509.ObjectIdentifier]:
+def _get_extended_key_usages(certificate: x509.Certificate) -> list[x509.ObjectIdentifier]:
     try:
         return list(certificate.extensions.get_extension_for_class(x509.ExtendedKeyUsage).value)
     except x509.ExtensionNotFound:

@@ -12,7 +12,7 @@ import os
 from collections.abc import Mapping
 
 from . import passphrase
-from .certificates import CertificateAuthority, encode_certificates_pem, generate_key
+from .certificates import CertificateAuthority, encode_certificates_pem, generate_private_key
 from .rotation_steps import STATE_FILE, RotationState
 from .store import (
     CLIENT_CA,
@@ -22,8 +22,8 @@ from .store import (
     load_ca,
     load_ca_key,
     lock_directory,
-    read_if_exists,
-    write_atomically,
+    read_file_if_exists,
+    write_file_atomically,
 )
 
 # No certificate predates this, so none has to be reissued with the lost key.
@@ -38,9 +38,11 @@ def recover_tls_directory(directory: str, host: str, pems: Mapping[str, str], op
     """
     leaves = {f"hosts/{host}/{name}": pem.encode() for name, pem in pems.items() if name.endswith(".pem")}
     with lock_directory(directory, False):
-        missing = {name: pem for name, pem in leaves.items() if read_if_exists(os.path.join(directory, name)) is None}
+        missing = {
+            name: pem for name, pem in leaves.items() if read_file_if_exists(os.path.join(directory, name)) is None
+        }
         for name, pem in missing.items():
-            write_atomically(os.path.join(directory, name), pem)
+            write_file_atomically(os.path.join(directory, name), pem)
         members = load_ca(f"{host}:ca.crt", pems["ca.crt"].encode(), None)
         both = load_ca(f"{host}:both-ca.crt", pems.get("both-ca.crt", pems["ca.crt"]).encode(), None)
         others = tuple(certificate for certificate in both.certificates if certificate not in members.certificates)
@@ -57,13 +59,13 @@ def recover_tls_directory(directory: str, host: str, pems: Mapping[str, str], op
 def _start_ca_rotation(directory: str, name: str, old: CertificateAuthority, options: IssuanceOptions) -> list[str]:
     """Start a rotation away from a CA whose key is lost."""
     path = os.path.join(directory, name)
-    if read_if_exists(path + ".crt") is not None:
+    if read_file_if_exists(path + ".crt") is not None:
         return []
-    found = read_if_exists(path + ".key.next")
-    key = generate_key() if found is None else load_ca_key(path + ".key.next", found)
-    write_atomically(path + ".key.next", passphrase.serialize_key(key))
-    write_atomically(path + ".crt.previous", encode_certificates_pem(old.certificates))
-    write_atomically(os.path.join(directory, STATE_FILE), RotationState("begin", EPOCH, False).to_json().encode())
+    found = read_file_if_exists(path + ".key.next")
+    key = generate_private_key() if found is None else load_ca_key(path + ".key.next", found)
+    write_file_atomically(path + ".key.next", passphrase.serialize_ca_key(key))
+    write_file_atomically(path + ".crt.previous", encode_certificates_pem(old.certificates))
+    write_file_atomically(os.path.join(directory, STATE_FILE), RotationState("begin", EPOCH, False).to_json().encode())
     certificate = create_next_ca_certificate(name, key, options)
-    write_atomically(path + ".crt", encode_certificates_pem([*old.certificates, certificate]))
+    write_file_atomically(path + ".crt", encode_certificates_pem([*old.certificates, certificate]))
     return [name + ".crt"]

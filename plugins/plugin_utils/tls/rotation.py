@@ -20,7 +20,7 @@ from .certificates import (
     DesiredCertificate,
     encode_certificates_pem,
     encode_leaf_pem,
-    generate_key,
+    generate_private_key,
     has_matching_key,
     issue_certificate,
     parse_ca,
@@ -34,10 +34,10 @@ from .store import (
     load_ca,
     load_ca_key,
     lock_directory,
-    read_if_exists,
+    read_file_if_exists,
     read_rotation_state,
     require_client_ca,
-    write_atomically,
+    write_file_atomically,
 )
 
 # Lifetime of the probe certificates used to test which CAs a server trusts.
@@ -48,7 +48,7 @@ PROBE_NAME = "rotation-proof"
 PROBE_FILES = {"begin": ("trusted", ".crt", ".key.next"), "finish": ("distrusted", ".crt.previous", ".key.previous")}
 # etcd members accept only peer certificates that include this name (see the etcd role).
 PEER_NAME = "etcd-peer"
-OWNERS = {INTERNAL_CA: "members", CLIENT_CA: "clients"}
+CA_AUDIENCES = {INTERNAL_CA: "members", CLIENT_CA: "clients"}
 
 
 class CertificateRotation:
@@ -106,43 +106,43 @@ class CertificateRotation:
 
     def _add_new_ca(self, name: str, ca: CertificateAuthority) -> None:
         path = self._get_file_path(name + ".key.next")
-        found = read_if_exists(path)
-        key = generate_key() if found is None else load_ca_key(path, found)
+        found = read_file_if_exists(path)
+        key = generate_private_key() if found is None else load_ca_key(path, found)
         if found is None:
             self._write_file(
-                f"generate a new CA key for {OWNERS[name]}", name + ".key.next", passphrase.serialize_key(key)
+                f"generate a new CA key for {CA_AUDIENCES[name]}", name + ".key.next", passphrase.serialize_ca_key(key)
             )
         if any(has_matching_key(certificate, key) for certificate in ca.certificates):
             return
         new_certificate = create_next_ca_certificate(name, key, self._options)
-        text = f"trust the new CA for {OWNERS[name]}"
+        text = f"trust the new CA for {CA_AUDIENCES[name]}"
         self._write_file(text, name + ".crt", encode_certificates_pem([*ca.certificates, new_certificate]))
 
     def _switch_to_new_ca(self, name: str, ca: CertificateAuthority) -> None:
-        if read_if_exists(self._get_file_path(name + ".key.next")) is None:
+        if read_file_if_exists(self._get_file_path(name + ".key.next")) is None:
             return
-        if ca.key is not None and read_if_exists(self._get_file_path(name + ".key.previous")) is None:
+        if ca.key is not None and read_file_if_exists(self._get_file_path(name + ".key.previous")) is None:
             self._write_file(
                 "save the old CA certificate",
                 name + ".crt.previous",
                 encode_certificates_pem([ca.signing_certificate]),
             )
-            self._write_file("save the old CA key", name + ".key.previous", passphrase.serialize_key(ca.key))
-        self._actions.append(f"switch to the new CA for {OWNERS[name]}")
+            self._write_file("save the old CA key", name + ".key.previous", passphrase.serialize_ca_key(ca.key))
+        self._actions.append(f"switch to the new CA for {CA_AUDIENCES[name]}")
         if not self._check_mode:
             os.replace(self._get_file_path(name + ".key.next"), self._get_file_path(name + ".key"))
             fsync_path(self._directory)
 
     def _remove_old_ca(self, name: str, ca: CertificateAuthority) -> None:
         path = self._get_file_path(name + ".crt.previous")
-        found = read_if_exists(path)
+        found = read_file_if_exists(path)
         if found is None:
             return
         old = load_ca(path, found, None).certificates
         kept = [certificate for certificate in ca.certificates if certificate not in old]
         if len(kept) < len(ca.certificates):
             self._write_file(
-                f"stop trusting the old CA for {OWNERS[name]}", name + ".crt", encode_certificates_pem(kept)
+                f"stop trusting the old CA for {CA_AUDIENCES[name]}", name + ".crt", encode_certificates_pem(kept)
             )
 
     def _load_cas(self) -> dict[str, CertificateAuthority]:
@@ -151,10 +151,10 @@ class CertificateRotation:
         found = {}
         for name in (INTERNAL_CA, CLIENT_CA):
             path = self._get_file_path(name + ".crt")
-            certificate = read_if_exists(path)
+            certificate = read_file_if_exists(path)
             if certificate is None:
                 raise OperationError(f"{path} is missing, so there is nothing to rotate. Run site.yml first.")
-            found[name] = load_ca(path, certificate, read_if_exists(self._get_file_path(name + ".key")))
+            found[name] = load_ca(path, certificate, read_file_if_exists(self._get_file_path(name + ".key")))
         return found
 
     def _get_file_path(self, name: str) -> str:
@@ -163,7 +163,7 @@ class CertificateRotation:
     def _write_file(self, text: str, name: str, content: bytes) -> None:
         self._actions.append(text)
         if not self._check_mode:
-            write_atomically(self._get_file_path(name), content)
+            write_file_atomically(self._get_file_path(name), content)
 
     def _delete_file(self, name: str) -> None:
         if os.path.exists(self._get_file_path(name)):
@@ -190,8 +190,8 @@ def issue_probe_certificates(
         for name, prefix in ((INTERNAL_CA, ""), (CLIENT_CA, "clients_")) if state.step in PROBE_FILES else ():
             kind, *suffixes = PROBE_FILES[state.step]
             certificate_path, key_path = (os.path.join(directory, name + suffix) for suffix in suffixes)
-            certificate, key = read_if_exists(certificate_path), read_if_exists(key_path)
+            certificate, key = read_file_if_exists(certificate_path), read_file_if_exists(key_path)
             if certificate is not None and key is not None:
-                ca = parse_ca(certificate, passphrase.decrypt_key(key_path, key))
+                ca = parse_ca(certificate, passphrase.decrypt_ca_key(key_path, key))
                 pems[prefix + kind] = encode_leaf_pem(issue_certificate(desired, ca, now, PROBE_DAYS)).decode()
         return pems

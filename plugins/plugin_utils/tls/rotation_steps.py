@@ -19,10 +19,10 @@ PREVIOUS_STEP = {"leaves": "", "begin": "", "switch": "begin", "finish": "switch
 
 @dataclass(frozen=True)
 class RotationState:
-    """The rotation state. step is empty if no rotation is in progress. Certificates older than since, the start time, are reissued."""
+    """The rotation state. step is empty if no rotation is in progress. Certificates older than start_time are reissued."""
 
     step: str = ""
-    since: datetime.datetime | None = None
+    start_time: datetime.datetime | None = None
     is_verified: bool = False
 
     @property
@@ -32,7 +32,7 @@ class RotationState:
 
     def to_json(self) -> str:
         """Return the content of the state file."""
-        since = self.since.isoformat() if self.since else ""
+        since = self.start_time.isoformat() if self.start_time else ""
         return json.dumps({"format": 1, "step": self.step, "since": since, "proven": self.is_verified}) + "\n"
 
     @classmethod
@@ -70,7 +70,7 @@ def mark_step_verified(state: RotationState) -> RotationState:
     """Return the state after the current step has been verified on every host."""
     if state.step in ("leaves", "finish"):
         return RotationState()
-    return RotationState(state.step, state.since, True)
+    return RotationState(state.step, state.start_time, True)
 
 
 def _get_next_step(step: str) -> str:

@@ -31,13 +31,13 @@ from .certificates import (
     encode_leaf_pem,
     encode_pkcs12,
     find_reissue_reason,
-    generate_key,
+    generate_private_key,
     is_pkcs12_current,
     issue_certificate,
     merge_trusted_certificates,
     parse_ca,
-    parse_key,
     parse_leaf_certificate,
+    parse_private_key,
     validate_external_certificate,
 )
 from .rotation_steps import STATE_FILE, RotationState
@@ -45,15 +45,15 @@ from .rotation_steps import STATE_FILE, RotationState
 # The base file names of the CAs.
 INTERNAL_CA = "ca"
 CLIENT_CA = "clients-ca"
-CA_TITLES = {INTERNAL_CA: "persistence CA", CLIENT_CA: "clients CA"}
-CA_KEY_FILES = tuple(f"{name}.key{end}" for name in CA_TITLES for end in ("", ".next", ".previous"))
+CA_COMMON_NAMES = {INTERNAL_CA: "persistence CA", CLIENT_CA: "clients CA"}
+CA_KEY_FILES = tuple(f"{name}.key{end}" for name in CA_COMMON_NAMES for end in ("", ".next", ".previous"))
 
 
 @dataclass(frozen=True)
 class IssuanceOptions:
     """Settings for issuing certificates. Durations are in days, and now is a timezone-aware UTC time.
 
-    client_days: the client certificate lifetime, or 0 to use `days`. revoked: serial numbers. keys_dir: for separate CA keys.
+    client_days: the client certificate lifetime, or 0 to use `days`. keys_dir: the CA key directory, if separate.
     """
 
     organization: str
@@ -62,24 +62,24 @@ class IssuanceOptions:
     renew_days: int
     ca_days: int
     client_days: int = 0
-    revoked: frozenset[int] = frozenset()
+    revoked_serials: frozenset[int] = frozenset()
     keys_dir: str = ""
 
 
 @dataclass
 class HostCertificates:
-    """The certificates for a host. A PEM is None if issuing was skipped in check mode. issued maps names to the reason for issuing.
+    """The certificates for a host. A PEM is None if issuing was skipped in check mode.
 
-    ca: the CA bundle trusted by members. both: the internal and client CAs, trusted by client-facing servers.
-    encrypted: the CA key files encrypted in this run. revoked: the CRLs, if any certificate is revoked.
+    Members trust internal_ca_pem. Client-facing servers trust combined_ca_pem, which also has the client CA.
+    encrypted_key_files lists the CA keys that this run has encrypted. crl_pem is empty unless a certificate is revoked.
     """
 
-    ca: str | None = None
-    both: str | None = None
+    internal_ca_pem: str | None = None
+    combined_ca_pem: str | None = None
     pems: dict[str, str | None] = field(default_factory=dict)
-    issued: dict[str, str] = field(default_factory=dict)
-    encrypted: list[str] = field(default_factory=list)
-    revoked: str = ""
+    issue_reasons: dict[str, str] = field(default_factory=dict)
+    encrypted_key_files: list[str] = field(default_factory=list)
+    crl_pem: str = ""
 
 
 class CertificateStore:
@@ -104,14 +104,14 @@ class CertificateStore:
         services and clients are keyed by name. forms lists each client's additional formats from CLIENT_FORMATS.
         The directory is locked for the duration of the call. Raises OperationError and OSError.
         """
-        validate_cert_lifetimes(self._options)
+        validate_certificate_lifetimes(self._options)
         require_matching_cas(self._directory, self._keys)
         outcome = HostCertificates()
         with lock_directory(self._directory, self._check_mode):
             self._rotation = read_rotation_state(self._directory)
             members, others = self._ensure_cas(outcome)
-            outcome.encrypted = encrypt_ca_keys(self._directory, self._check_mode)
-            if self._options.revoked and members is not None:
+            outcome.encrypted_key_files = encrypt_ca_keys(self._directory, self._check_mode)
+            if self._options.revoked_serials and members is not None:
                 self._ensure_crls(CertificateAuthority(merge_trusted_certificates(members, others or members)), outcome)
             for service, desired in services.items():
                 path = os.path.join(self._directory, "hosts", host, service + ".pem")
@@ -119,7 +119,7 @@ class CertificateStore:
             for name, desired in clients.items():
                 self._ensure_client_certificate(name, desired, others, outcome)
                 if forms and forms.get(name) and others is not None:
-                    outcome.issued |= ensure_der_and_pkcs12_files(
+                    outcome.issue_reasons |= ensure_der_and_pkcs12_files(
                         self._directory, name, forms[name], others, self._check_mode
                     )
         return outcome
@@ -131,28 +131,32 @@ class CertificateStore:
         clients = self._ensure_ca(CLIENT_CA, outcome)
         members = self._ensure_ca(INTERNAL_CA, outcome)
         if members is not None:
-            outcome.ca = (read_if_exists(os.path.join(self._directory, INTERNAL_CA + ".crt")) or b"").decode()
-            outcome.both = encode_certificates_pem(merge_trusted_certificates(members, clients or members)).decode()
+            outcome.internal_ca_pem = (
+                read_file_if_exists(os.path.join(self._directory, INTERNAL_CA + ".crt")) or b""
+            ).decode()
+            outcome.combined_ca_pem = encode_certificates_pem(
+                merge_trusted_certificates(members, clients or members)
+            ).decode()
         return members, clients
 
     def _ensure_ca(self, name: str, outcome: HostCertificates) -> CertificateAuthority | None:
         key_path, path = os.path.join(self._keys, name + ".key"), os.path.join(self._directory, name + ".crt")
-        key, certificate = read_if_exists(key_path), read_if_exists(path)
+        key, certificate = read_file_if_exists(key_path), read_file_if_exists(path)
         if certificate is None:
-            outcome.issued[name] = "is missing"
+            outcome.issue_reasons[name] = "is missing"
             if self._check_mode:
                 return None
             # Reuse the key if a previous run was interrupted between writing the two files.
-            private = generate_key() if key is None else load_ca_key(key_path, key)
-            key = passphrase.serialize_key(private)
-            write_atomically(key_path, key)
+            private = generate_private_key() if key is None else load_ca_key(key_path, key)
+            key = passphrase.serialize_ca_key(private)
+            write_file_atomically(key_path, key)
             created = create_ca_certificate(
-                self._options.organization, private, self._options.now, self._options.ca_days, CA_TITLES[name]
+                self._options.organization, private, self._options.now, self._options.ca_days, CA_COMMON_NAMES[name]
             )
             certificate = encode_certificates_pem([created])
-            write_atomically(path, certificate)
+            write_file_atomically(path, certificate)
         # A run that issues nothing needs no passphrase. During a rotation, however, the key is needed to identify the signing CA.
-        is_locked = passphrase.is_key_encrypted(key) and not passphrase.read_passphrase() and not self._rotation.step
+        is_locked = passphrase.is_key_encrypted(key) and not passphrase.read_ca_passphrase() and not self._rotation.step
         ca = load_ca(path, certificate, None if is_locked else key)
         if not self._rotation.is_ca_rotation:
             require_unexpired_ca(path, ca, self._options)
@@ -160,15 +164,15 @@ class CertificateStore:
 
     def _ensure_crls(self, trusted: CertificateAuthority, outcome: HostCertificates) -> None:
         path, options = os.path.join(self._directory, revocation.FILE), self._options
-        found = read_if_exists(path) or b""
+        found = read_file_if_exists(path) or b""
         requested = revocation.build_crls(
-            found, trusted.certificates, options.revoked, lambda: read_ca_keys(self._keys), options.now
+            found, trusted.certificates, options.revoked_serials, lambda: read_ca_keys(self._keys), options.now
         )
-        outcome.revoked = requested.decode()
+        outcome.crl_pem = requested.decode()
         if requested != found:
-            outcome.issued[revocation.FILE] = "does not match tls_revoked or the CAs"
+            outcome.issue_reasons[revocation.FILE] = "does not match tls_revoked or the CAs"
             if not self._check_mode:
-                write_atomically(path, requested)
+                write_file_atomically(path, requested)
 
     def _ensure_host_certificate(
         self,
@@ -178,38 +182,40 @@ class CertificateStore:
         ca: CertificateAuthority | None,
         outcome: HostCertificates,
     ) -> str | None:
-        found = read_if_exists(path)
+        found = read_file_if_exists(path)
         reason = self._find_reissue_reason(found, desired, ca)
         if not reason and found is not None:
             return found.decode()
-        outcome.issued[name] = reason
+        outcome.issue_reasons[name] = reason
         if self._check_mode or ca is None:
             return None
-        pem = encode_leaf_pem(self._issue(path, desired, ca, self._options.days))
-        write_atomically(path, pem)
+        pem = encode_leaf_pem(self._issue_certificate(path, desired, ca, self._options.days))
+        write_file_atomically(path, pem)
         return pem.decode()
 
     def _ensure_client_certificate(
         self, name: str, desired: DesiredCertificate, ca: CertificateAuthority | None, outcome: HostCertificates
     ) -> None:
         base = os.path.join(self._directory, "clients", name)
-        key, certificate = read_if_exists(base + ".key"), read_if_exists(base + ".crt")
+        key, certificate = read_file_if_exists(base + ".key"), read_file_if_exists(base + ".crt")
         found = None if key is None or certificate is None else key + certificate
         reason = self._find_reissue_reason(found, desired, ca)
         # A recovered directory (recovery.py) has no signing key until the switch step.
         recovered = ca is not None and ca.key is None and self._rotation.step == "begin"
         if not reason or recovered:
             return
-        outcome.issued["clients/" + name] = reason
+        outcome.issue_reasons["clients/" + name] = reason
         if self._check_mode or ca is None:
             return
         # An interruption between the two writes leaves a mismatched pair, which the next run reissues.
-        leaf = self._issue(base + ".crt", desired, ca, self._options.client_days or self._options.days)
+        leaf = self._issue_certificate(base + ".crt", desired, ca, self._options.client_days or self._options.days)
         write_files_atomically(
             {base + ".key": encode_key_pem(leaf.key), base + ".crt": encode_certificates_pem([leaf.certificate])}
         )
 
-    def _issue(self, path: str, desired: DesiredCertificate, ca: CertificateAuthority, days: int) -> LeafCertificate:
+    def _issue_certificate(
+        self, path: str, desired: DesiredCertificate, ca: CertificateAuthority, days: int
+    ) -> LeafCertificate:
         try:
             return issue_certificate(desired, ca, self._options.now, days)
         except OperationError as error:
@@ -228,9 +234,9 @@ class CertificateStore:
             leaf = parse_leaf_certificate(found)
         except OperationError as error:
             return str(error)
-        if leaf.certificate.serial_number in self._options.revoked:
+        if leaf.certificate.serial_number in self._options.revoked_serials:
             return "is revoked"
-        renew_before, since = datetime.timedelta(days=self._options.renew_days), self._rotation.since
+        renew_before, since = datetime.timedelta(days=self._options.renew_days), self._rotation.start_time
         return find_reissue_reason(leaf, desired, ca, self._options.now, renew_before, since=since)
 
 
@@ -239,7 +245,7 @@ def ensure_der_and_pkcs12_files(
 ) -> dict[str, str]:
     """Write a client's key and certificate in additional formats, and return the reason for each file that was out of date."""
     base, reasons = os.path.join(directory, "clients", name), {}
-    key, certificate = read_if_exists(base + ".key"), read_if_exists(base + ".crt")
+    key, certificate = read_file_if_exists(base + ".key"), read_file_if_exists(base + ".crt")
     if key is None or certificate is None:
         return {}
     leaf = parse_leaf_certificate(key + certificate)
@@ -248,33 +254,33 @@ def ensure_der_and_pkcs12_files(
             if content is not None:
                 reasons[f"clients/{name}{suffix}"] = "does not contain the current key and certificate"
                 if not check_mode:
-                    write_atomically(base + suffix, content)
+                    write_file_atomically(base + suffix, content)
     return reasons
 
 
 def create_next_ca_certificate(name: str, key, options: IssuanceOptions):
     """Return the certificate of a CA that replaces another. The time in its subject distinguishes the two."""
-    kind = f"{CA_TITLES[name]} {options.now:%Y-%m-%d %H:%M:%S}"
+    kind = f"{CA_COMMON_NAMES[name]} {options.now:%Y-%m-%d %H:%M:%S}"
     return create_ca_certificate(options.organization, key, options.now, options.ca_days, kind)
 
 
 def encrypt_ca_keys(directory: str, check_mode: bool) -> list[str]:
     """Encrypt CA keys created before the passphrase was set, and return their file names. Raises OperationError."""
     done = []
-    for name in CA_KEY_FILES if passphrase.read_passphrase() else ():
+    for name in CA_KEY_FILES if passphrase.read_ca_passphrase() else ():
         path = os.path.join(directory, name)
-        found = read_if_exists(path)
+        found = read_file_if_exists(path)
         if found is not None and not passphrase.is_key_encrypted(found):
             done.append(name)
             if not check_mode:
-                write_atomically(path, passphrase.serialize_key(load_ca_key(path, found)))
+                write_file_atomically(path, passphrase.serialize_ca_key(load_ca_key(path, found)))
     return done
 
 
 def read_ca_keys(directory: str) -> list:
     """Return all CA private keys in a directory, including rotation keys. Raises OperationError."""
     paths = [os.path.join(directory, name) for name in CA_KEY_FILES]
-    return [load_ca_key(path, found) for path in paths if (found := read_if_exists(path)) is not None]
+    return [load_ca_key(path, found) for path in paths if (found := read_file_if_exists(path)) is not None]
 
 
 def require_client_ca(directory: str) -> None:
@@ -290,11 +296,12 @@ def require_matching_cas(directory: str, keys: str) -> None:
     if keys == directory:
         return
     here, there = (
-        [read_if_exists(os.path.join(one, f"{name}.crt")) for name in CA_TITLES] for one in (directory, keys)
+        [read_file_if_exists(os.path.join(one, f"{name}.crt")) for name in CA_COMMON_NAMES] for one in (directory, keys)
     )
     if not any(there):
         raise OperationError(
-            f"tls_keys_dir is {keys}, which does not contain ca.crt. Set it to the tls_dir of the site that stores the CA keys."
+            f"tls_keys_dir is {keys}, which does not contain ca.crt",
+            "Set it to the tls_dir of the site that stores the CA keys.",
         )
     if here != there:
         raise OperationError(
@@ -304,14 +311,14 @@ def require_matching_cas(directory: str, keys: str) -> None:
 
 def _render_der(base: str, leaf: LeafCertificate, _ca: CertificateAuthority) -> dict[str, bytes | None]:
     requested = encode_key_der(leaf.key)
-    return {".der": None if read_if_exists(base + ".der") == requested else requested}
+    return {".der": None if read_file_if_exists(base + ".der") == requested else requested}
 
 
 def _render_pkcs12(base: str, leaf: LeafCertificate, ca: CertificateAuthority) -> dict[str, bytes | None]:
     """Return the file and its password, which stays the same when the certificate is renewed."""
-    known = read_if_exists(base + ".p12.password")
+    known = read_file_if_exists(base + ".p12.password")
     password = (known or secrets.token_urlsafe(24).encode()).decode().strip()
-    found = read_if_exists(base + ".p12")
+    found = read_file_if_exists(base + ".p12")
     current = found is not None and is_pkcs12_current(found, leaf, ca, password)
     return {
         ".p12.password": None if known else f"{password}\n".encode(),
@@ -331,13 +338,14 @@ def load_external_certificates(
 ) -> HostCertificates:
     """Return the PEMs from a directory of externally issued certificates. Raises AggregateError listing all problems."""
     path, clients_path = (os.path.join(directory, name + ".crt") for name in (INTERNAL_CA, CLIENT_CA))
-    certificate, clients = read_if_exists(path), read_if_exists(clients_path)
+    certificate, clients = read_file_if_exists(path), read_file_if_exists(clients_path)
     if certificate is None:
         raise OperationError(f"{path} is missing. Create the file and add the trusted CA certificates.")
     ca = load_ca(path, certificate, None)
     others = ca if clients is None else load_ca(clients_path, clients, None)
     outcome = HostCertificates(
-        ca=certificate.decode(), both=encode_certificates_pem(merge_trusted_certificates(ca, others)).decode()
+        internal_ca_pem=certificate.decode(),
+        combined_ca_pem=encode_certificates_pem(merge_trusted_certificates(ca, others)).decode(),
     )
     problems = []
     for service, desired in services.items():
@@ -354,7 +362,7 @@ def read_external_certificate(
     path: str, desired: DesiredCertificate, ca: CertificateAuthority, now: datetime.datetime
 ) -> tuple[str | None, list[str]]:
     """Return the content of an externally issued PEM file and a list of its problems."""
-    found = read_if_exists(path)
+    found = read_file_if_exists(path)
     if found is None:
         return None, ["is missing. Create the file and add the private key and certificate"]
     try:
@@ -366,7 +374,7 @@ def read_external_certificate(
 
 def load_ca(path: str, certificate: bytes, key: bytes | None) -> CertificateAuthority:
     """Parse the CA whose certificates were read from path. Raises OperationError."""
-    key = key and passphrase.decrypt_key(path.removesuffix(".crt") + ".key", key)
+    key = key and passphrase.decrypt_ca_key(path.removesuffix(".crt") + ".key", key)
     try:
         return parse_ca(certificate, key)
     except OperationError as error:
@@ -375,14 +383,14 @@ def load_ca(path: str, certificate: bytes, key: bytes | None) -> CertificateAuth
 
 def load_ca_key(path: str, pem: bytes):
     """Return a CA's private key. Raises OperationError."""
-    pem = passphrase.decrypt_key(path, pem)
+    pem = passphrase.decrypt_ca_key(path, pem)
     try:
-        return parse_key(pem)
+        return parse_private_key(pem)
     except OperationError as error:
         raise OperationError(f"{path} cannot be used: {error}. Restore it from a backup.") from error
 
 
-def validate_cert_lifetimes(options: IssuanceOptions) -> None:
+def validate_certificate_lifetimes(options: IssuanceOptions) -> None:
     """Raise OperationError if a new certificate would immediately be due for renewal."""
     for variable, days in (("tls_days", options.days), ("tls_client_days", options.client_days or options.days)):
         if options.renew_days >= days:
@@ -402,7 +410,7 @@ def require_unexpired_ca(path: str, ca: CertificateAuthority, options: IssuanceO
         )
 
 
-def read_if_exists(path: str) -> bytes | None:
+def read_file_if_exists(path: str) -> bytes | None:
     """Return the content of a file, or None if it is missing."""
     try:
         with open(path, "rb") as stream:
@@ -411,7 +419,7 @@ def read_if_exists(path: str) -> bytes | None:
         return None
 
 
-def write_atomically(path: str, content: bytes) -> None:
+def write_file_atomically(path: str, content: bytes) -> None:
     """Atomically write a file with mode 0600 in a directory with mode 0700."""
     write_files_atomically({path: content})
 
@@ -457,7 +465,7 @@ def lock_directory(directory: str, check_mode: bool) -> Iterator[None]:
 def read_rotation_state(directory: str) -> RotationState:
     """Return the directory's rotation state. Raises OperationError if the state file cannot be read."""
     path = os.path.join(directory, STATE_FILE)
-    content = read_if_exists(path)
+    content = read_file_if_exists(path)
     try:
         return RotationState.from_json(content.decode()) if content is not None else RotationState()
     except ValueError as error:

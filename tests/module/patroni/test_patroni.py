@@ -23,7 +23,7 @@ from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.certifica
     create_ca_certificate,
     encode_certificates_pem,
     encode_leaf_pem,
-    generate_key,
+    generate_private_key,
     issue_certificate,
 )
 from support.servers.run_module import fail_module, run_module
@@ -139,7 +139,7 @@ def files(tmp_path_factory: pytest.TempPathFactory) -> Path:
     directory = tmp_path_factory.mktemp("tls")
     now = datetime.datetime.now(datetime.UTC)
     for ca_file, leaf_file in (("ca.crt", "member.pem"), ("stranger.crt", "stranger.pem")):
-        key = generate_key()
+        key = generate_private_key()
         ca = CertificateAuthority((create_ca_certificate("lab", key, now, 1),), key)
         (directory / ca_file).write_bytes(encode_certificates_pem(ca.certificates))
         (directory / leaf_file).write_bytes(

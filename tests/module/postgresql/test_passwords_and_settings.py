@@ -14,7 +14,7 @@ from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.certifica
     DesiredCertificate,
     create_ca_certificate,
     encode_leaf_pem,
-    generate_key,
+    generate_private_key,
     issue_certificate,
 )
 from support.servers.run_module import ModuleFailedError, fail_module, run_module
@@ -162,7 +162,7 @@ def endpoint(cluster, **changes):
 
 def create_untrusted_certificate():
     """Return a client certificate from a CA that the server does not trust."""
-    now, key = datetime.datetime.now(datetime.UTC), generate_key()
+    now, key = datetime.datetime.now(datetime.UTC), generate_private_key()
     issuer = CertificateAuthority((create_ca_certificate("else", key, now, 10),), key)
     return encode_leaf_pem(issue_certificate(DesiredCertificate("else", "", (), ("client",)), issuer, now, 1)).decode()
 
@@ -198,7 +198,7 @@ def test_trusted_cas_are_detected(cluster):
 
 def test_outdated_served_certificate_is_detected(cluster, tmp_path):
     other = tmp_path / "other.pem"
-    now, key = datetime.datetime.now(datetime.UTC), generate_key()
+    now, key = datetime.datetime.now(datetime.UTC), generate_private_key()
     issuer = CertificateAuthority((create_ca_certificate("else", key, now, 10),), key)
     other.write_bytes(encode_leaf_pem(issue_certificate(DesiredCertificate("else", "x"), issuer, now, 1)))
     (found,) = inspect(cluster, endpoints=[endpoint(cluster, certificate=str(other))]).values()

@@ -7,7 +7,7 @@ import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.errors import OperationError
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.agents.imports import (
     ScriptDependencies,
-    find_dependencies,
+    find_script_dependencies,
     parse_imports,
 )
 from hypothesis import given
@@ -20,7 +20,7 @@ HOME = "ansible_collections.holdfast.persistence.plugins.module_utils"
 def find_in_collection(program: str, **modules: str) -> ScriptDependencies:
     """Return a program's import closure in a collection with the given modules. `area__name` denotes a module in a subpackage."""
     files = {f"plugins/module_utils/{name.replace('__', '/', 1)}.py": text for name, text in modules.items()}
-    return find_dependencies(PROGRAM, {**files, PROGRAM: program}.get)
+    return find_script_dependencies(PROGRAM, {**files, PROGRAM: program}.get)
 
 
 def list_names(found: ScriptDependencies) -> list[str]:
@@ -66,7 +66,7 @@ def test_package_includes_the_imports_of_its_init_file() -> None:
         "plugins/module_utils/area/one.py": "from ..other import two",
         "plugins/module_utils/other/two.py": "",
     }
-    assert list(find_dependencies(PROGRAM, files.get).files) == sorted(set(files) - {PROGRAM})
+    assert list(find_script_dependencies(PROGRAM, files.get).files) == sorted(set(files) - {PROGRAM})
 
 
 def test_imported_attribute_is_not_treated_as_a_module() -> None:

@@ -35,16 +35,16 @@ def test_unmanaged_files_are_not_overwritten(tmp_path: Path) -> None:
 
 
 def test_interrupted_run_can_be_repeated(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    write, directory = endpoints.write_atomically, tmp_path / "orders"
+    write, directory = endpoints.write_file_atomically, tmp_path / "orders"
 
     def killed(path: str, content: bytes) -> None:
         write(path, content)
         raise KeyboardInterrupt
 
-    monkeypatch.setattr(endpoints, "write_atomically", killed)
+    monkeypatch.setattr(endpoints, "write_file_atomically", killed)
     with pytest.raises(KeyboardInterrupt):
         endpoints.write_endpoint_files({str(directory): FILES}, False)
-    monkeypatch.setattr(endpoints, "write_atomically", write)
+    monkeypatch.setattr(endpoints, "write_file_atomically", write)
     endpoints.reject_unmanaged_files({str(directory): FILES})
     assert len(endpoints.write_endpoint_files({str(directory): FILES}, False)) == 2
 

@@ -35,7 +35,7 @@ def test_documented_command_is_valid(command: documented_commands.Command) -> No
     ran = (command.playbook,)
     assert list(names.check_variable_names(list(command.variables), ran, SPECS, ROLES, ())) == []
     assert list(names.check_tag_names(command.tags, ran, SPECS)) == []
-    options = specification.collect_options(command.playbook, SPECS)
+    options = specification.collect_playbook_options(command.playbook, SPECS)
     for name in command.variables.keys() & options.keys():
         values.parse_option(name, documented_commands.to_lab_value(command.variables[name]), options[name])
     assert list(find_type_errors(command.variables, role_specs.load_options_by_role())) == []

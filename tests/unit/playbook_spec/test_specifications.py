@@ -95,7 +95,7 @@ def test_specification_includes_those_of_imported_playbooks(path: Path) -> None:
 def test_plays_use_only_specified_options(path: Path) -> None:
     own = {path, *(inner for inner in list_imports(path) if inner.parent != ROOT / "playbooks")}
     used = {name for file in own for name in re.findall(r"__options\.(\w+)", file.read_text())}
-    assert used <= set(specification.collect_options(path.stem, SPECS))
+    assert used <= set(specification.collect_playbook_options(path.stem, SPECS))
 
 
 @pytest.mark.parametrize("path", PLAYBOOKS, ids=lambda path: path.stem)
@@ -153,11 +153,11 @@ def test_every_tier_tag_is_checked_for_hosts() -> None:
 def test_playbooks_that_change_or_check_a_cluster_require_one() -> None:
     # These playbooks fail with their own errors about a name, a confirmation or a preflight rule.
     own = {"adopt", "destroy", "kubernetes", "preflight", "remove_node", "replace_node", "site"}
-    assert {name for name, contract in SPECS.items() if not contract.needs} == own
+    assert {name for name, contract in SPECS.items() if not contract.required_groups} == own
 
 
 def test_required_groups_are_known() -> None:
-    groups = {group for contract in SPECS.values() for kind in contract.needs for group in kind}
+    groups = {group for contract in SPECS.values() for kind in contract.required_groups for group in kind}
     assert groups <= {"etcd", "postgresql", "balancer", "valkey", "backup"}
 
 
@@ -196,7 +196,7 @@ def test_shared_options_have_one_definition() -> None:
 @pytest.mark.parametrize("playbook", NAMES)
 def test_own_variables_are_accepted(playbook: str) -> None:
     known = [
-        *specification.collect_options(playbook, SPECS),
+        *specification.collect_playbook_options(playbook, SPECS),
         "help",
         "patroni_timing",
         "ansible_user",
@@ -292,7 +292,7 @@ def test_value_must_be_the_same_on_all_hosts() -> None:
 
 @pytest.mark.parametrize("playbook", NAMES)
 def test_help_names_every_variable_and_its_default(playbook: str) -> None:
-    options = specification.collect_options(playbook, SPECS)
+    options = specification.collect_playbook_options(playbook, SPECS)
     text = usage.render_help(SPECS[playbook], options)
     assert all(f"  {name}: " in text for name in options)
     assert text.startswith(f"{playbook}.yml: ")

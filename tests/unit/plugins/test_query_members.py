@@ -8,8 +8,8 @@ from ansible.errors import AnsibleActionFail, AnsibleConnectionFailure
 from ansible_collections.holdfast.persistence.plugins.action import _query_members as ask
 from ansible_collections.holdfast.persistence.plugins.action._query_members import (
     ActionModule,
-    expand_option_lists,
-    format_failure,
+    format_module_failure,
+    transpose_candidate_options,
 )
 
 
@@ -83,13 +83,13 @@ def test_unreachable_host_is_reported_as_an_error(run):
     ],
 )
 def test_errors_are_one_line(name, answer, text):
-    assert format_failure(name, answer) == text
+    assert format_module_failure(name, answer) == text
 
 
 def test_no_candidates_means_one_attempt():
-    assert expand_option_lists({}) == [{}]
+    assert transpose_candidate_options({}) == [{}]
 
 
 def test_lists_of_different_lengths_are_rejected():
     with pytest.raises(AnsibleActionFail, match="host: 2, port: 1"):
-        expand_option_lists({"host": ["a", "b"], "port": [1]})
+        transpose_candidate_options({"host": ["a", "b"], "port": [1]})

@@ -48,16 +48,18 @@ class Site:
     def start(self, compare: bool = True) -> None:
         """Begin a new run."""
         self._runs += 1
-        for name in ("CHANGED", "SATISFIED"):
+        for name in ("CHANGE_MARKER", "CACHED_RESULTS"):
             self._monkeypatch.setattr(run_state, name, self.directory / f"{name}-{self._runs}")
         if compare:
-            Action("host", False).apply({}, {"inventory_hostname": "db1"}, compare_saved=True)
+            Action("host", False).apply_service_request({}, {"inventory_hostname": "db1"}, compare_saved=True)
         self.executions = 0
 
     def write(self, content: str = "password secret\n", name: str = "service.conf", check_mode: bool = False) -> bool:
         """Run a task that manages a file, and return whether it reports a change."""
         files = [{"path": str(self.directory / name), "content": content, "mode": "0600", **OWNER}]
-        return bool(Action(name, check_mode).apply({"files": files}, {"inventory_hostname": "db1"})["changed"])
+        return bool(
+            Action(name, check_mode).apply_service_request({"files": files}, {"inventory_hostname": "db1"})["changed"]
+        )
 
     def _execute(self, action: Action, arguments: dict[str, Any]) -> dict[str, Any]:
         self.executions += 1
@@ -125,7 +127,7 @@ def test_any_change_discards_the_results(site: Site) -> None:
 def test_results_expire(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
     site.start()
     site.path.unlink()
-    later = time.time() + run_state.SATISFIED_SECONDS
+    later = time.time() + run_state.CACHED_RESULT_SECONDS
     monkeypatch.setattr(run_state, "time", SimpleNamespace(time=lambda: later))
     assert site.write()
 

@@ -126,7 +126,7 @@ def test_new_vip_is_not_deployed_without_a_preflight(tmp_path: Path, playbook: s
 @pytest.mark.usefixtures("peer")
 def test_secrets_of_two_clusters_are_not_deleted(tmp_path: Path) -> None:
     def issue(cluster: str, host: str) -> None:
-        key, now = certificates.generate_key(), datetime.datetime.now(datetime.UTC)
+        key, now = certificates.generate_private_key(), datetime.datetime.now(datetime.UTC)
         path = tmp_path / f"tls/hosts/{host}/etcd.pem"
         path.parent.mkdir(parents=True)
         path.write_bytes(
@@ -207,7 +207,10 @@ def test_only_an_external_ca_may_be_the_single_one(
     tmp_path: Path, provider: str, members: list[int], clients: list[int], rejected: bool
 ) -> None:
     now = datetime.datetime.now(datetime.UTC)
-    cas = [certificates.create_ca_certificate("orders", certificates.generate_key(), now, 1) for _number in range(2)]
+    cas = [
+        certificates.create_ca_certificate("orders", certificates.generate_private_key(), now, 1)
+        for _number in range(2)
+    ]
     write(tmp_path, {**RELEASE_0_3, "both-ca.crt": "members"})
     for name, numbers in (("tls/ca.crt", members), ("tls/clients-ca.crt", clients)):
         write(

@@ -222,7 +222,9 @@ def test_playbook_validates_the_role_variables_that_it_writes(
     tmp_path: Path, playbook: str, variables: dict[str, Any], places: list[str]
 ) -> None:
     validation = parse_spec(playbook, read_yaml(ROOT / f"playbooks/specs/{playbook}.yml")).validation
-    errors = _playbook_spec.find_syntax_errors(tuple(validation.written_prefixes), *load(tmp_path, "db1", variables))
+    errors = _playbook_spec.find_grammar_violations(
+        tuple(validation.written_prefixes), *load(tmp_path, "db1", variables)
+    )
     assert [error.split()[0] for error in errors] == places
 
 

@@ -20,7 +20,7 @@ from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.certifica
     encode_key_pem,
     encode_leaf_pem,
     find_reissue_reason,
-    generate_key,
+    generate_private_key,
     issue_certificate,
     parse_ca,
     parse_leaf_certificate,
@@ -45,7 +45,7 @@ TERMS = IssuanceOptions("lab", NOW, days=365, renew_days=30, ca_days=3650)
 
 
 def create_ca(days=3650):
-    key = generate_key()
+    key = generate_private_key()
     return CertificateAuthority((create_ca_certificate("lab", key, NOW, days),), key)
 
 
@@ -109,14 +109,14 @@ def test_leaf_never_outlives_the_ca():
 
 def test_mismatched_key_is_rejected():
     leaf = issue_certificate(DESIRED, CA, NOW, 365)
-    pem = encode_key_pem(generate_key()) + encode_certificates_pem([leaf.certificate])
+    pem = encode_key_pem(generate_private_key()) + encode_certificates_pem([leaf.certificate])
     with pytest.raises(OperationError, match="does not match"):
         parse_leaf_certificate(pem)
 
 
 def test_key_from_another_ca_is_rejected():
     with pytest.raises(OperationError, match="does not match any of the CA certificates"):
-        parse_ca(encode_certificates_pem(CA.certificates), encode_key_pem(generate_key()))
+        parse_ca(encode_certificates_pem(CA.certificates), encode_key_pem(generate_private_key()))
 
 
 def test_ca_bundle_trusts_all_certificates_and_signs_with_the_one_matching_its_key():
@@ -160,10 +160,10 @@ def provide(directory, check_mode=False, terms=TERMS, desired_items=None):
 def test_store_issues_once(tmp_path):
     directory = tmp_path / "tls"
     first = provide(directory)
-    assert list(first.issued) == ["clients-ca", "ca", "etcd", "etcd-client", "clients/app"]
+    assert list(first.issue_reasons) == ["clients-ca", "ca", "etcd", "etcd-client", "clients/app"]
     second = provide(directory)
-    assert second.issued == {}
-    assert (second.ca, second.pems) == (first.ca, first.pems)
+    assert second.issue_reasons == {}
+    assert (second.internal_ca_pem, second.pems) == (first.internal_ca_pem, first.pems)
 
 
 def test_store_is_private(tmp_path):
@@ -177,8 +177,8 @@ def test_store_is_private(tmp_path):
 def test_check_mode_reports_and_writes_nothing(tmp_path):
     directory = tmp_path / "tls"
     outcome = provide(directory, check_mode=True)
-    assert list(outcome.issued) == ["clients-ca", "ca", "etcd", "etcd-client", "clients/app"]
-    assert (outcome.ca, outcome.both) == (None, None)
+    assert list(outcome.issue_reasons) == ["clients-ca", "ca", "etcd", "etcd-client", "clients/app"]
+    assert (outcome.internal_ca_pem, outcome.combined_ca_pem) == (None, None)
     assert outcome.pems == {"etcd": None, "etcd-client": None}
     assert not directory.exists()
 
@@ -190,7 +190,7 @@ def test_run_killed_between_two_files_is_completed(tmp_path, lost):
     provide(tmp_path)
     (tmp_path / lost).unlink()
     provide(tmp_path)
-    assert provide(tmp_path).issued == {}
+    assert provide(tmp_path).issue_reasons == {}
 
 
 def test_ca_key_of_a_killed_first_run_is_reused(tmp_path):
@@ -203,14 +203,14 @@ def test_ca_key_of_a_killed_first_run_is_reused(tmp_path):
 
 def test_client_key_of_a_killed_run_is_replaced(tmp_path):
     provide(tmp_path)
-    (tmp_path / "clients" / "app.key").write_bytes(encode_key_pem(generate_key()))
-    assert list(provide(tmp_path).issued) == ["clients/app"]
+    (tmp_path / "clients" / "app.key").write_bytes(encode_key_pem(generate_private_key()))
+    assert list(provide(tmp_path).issue_reasons) == ["clients/app"]
 
 
 def test_ca_key_is_required_only_to_issue_certificates(tmp_path):
     provide(tmp_path)
     (tmp_path / "ca.key").unlink()
-    assert provide(tmp_path).issued == {}
+    assert provide(tmp_path).issue_reasons == {}
     with pytest.raises(OperationError, match="Restore it to"):
         provide(tmp_path, desired_items={"etcd": dataclasses.replace(DESIRED, common_name="node2")})
 
@@ -229,7 +229,7 @@ def test_every_problem_in_an_external_directory_is_reported(tmp_path):
     with pytest.raises(OperationError, match=r"ca\.crt is missing"):
         load_external_certificates(str(tmp_path), "node1", {"etcd": DESIRED}, NOW)
     provide(tmp_path)
-    assert load_external_certificates(str(tmp_path), "node1", {"etcd": DESIRED}, NOW).issued == {}
+    assert load_external_certificates(str(tmp_path), "node1", {"etcd": DESIRED}, NOW).issue_reasons == {}
     (tmp_path / "hosts" / "node1" / "etcd.pem").write_text("nothing")
     with pytest.raises(AggregateError) as error:
         load_external_certificates(str(tmp_path), "node1", {"etcd": DESIRED, "valkey": DESIRED}, NOW)
@@ -261,7 +261,7 @@ def test_other_formats_are_renewed_with_the_certificate(tmp_path):
         assert (tmp_path / "clients/app.der").read_bytes() == encode_key_der(leaf.key)
         return password
 
-    assert set(run().issued) == {
+    assert set(run().issue_reasons) == {
         "ca",
         "clients-ca",
         "clients/app",
@@ -270,7 +270,7 @@ def test_other_formats_are_renewed_with_the_certificate(tmp_path):
         "clients/app.p12.password",
     }
     password = current()
-    assert run().issued == {}
+    assert run().issue_reasons == {}
     (tmp_path / "clients/app.crt").unlink()
-    assert set(run().issued) == {"clients/app", "clients/app.der", "clients/app.p12"}
+    assert set(run().issue_reasons) == {"clients/app", "clients/app.der", "clients/app.p12"}
     assert current() == password

@@ -41,11 +41,11 @@ def test_directory_not_matching_the_cluster_is_rejected_without_changes(tmp_path
 def test_new_cluster_gets_a_ca_that_the_next_run_reuses(tmp_path: Path) -> None:
     made = load_or_issue_certificates(build_plan(tmp_path / "tls"), "node1", check_mode=False, may_create_ca=True)
     again = load_or_issue_certificates(build_plan(tmp_path / "tls"), "node1", check_mode=False)
-    assert made.ca is not None
-    assert (again.ca, again.issued) == (made.ca, {})
+    assert made.internal_ca_pem is not None
+    assert (again.internal_ca_pem, again.issue_reasons) == (made.internal_ca_pem, {})
 
 
 def test_check_mode_reports_certificates_and_creates_nothing(tmp_path: Path) -> None:
     found = load_or_issue_certificates(build_plan(tmp_path / "tls"), "node1", check_mode=True)
-    assert set(found.issued) == {"ca", "clients-ca", "etcd"}
+    assert set(found.issue_reasons) == {"ca", "clients-ca", "etcd"}
     assert not (tmp_path / "tls").exists()

@@ -37,7 +37,7 @@ def provide(directory: Path, now: datetime.datetime = LATER) -> HostCertificates
 def read_host_files(directory: Path) -> dict[str, str]:
     """What site.yml has placed on the host."""
     outcome = provide(directory, NOW)
-    trust = {"ca.crt": outcome.ca or "", "both-ca.crt": outcome.both or ""}
+    trust = {"ca.crt": outcome.internal_ca_pem or "", "both-ca.crt": outcome.combined_ca_pem or ""}
     return {**trust, **{f"{name}.pem": pem or "" for name, pem in outcome.pems.items()}}
 
 
@@ -64,22 +64,22 @@ def test_certificates_are_kept_until_the_new_ca_is_trusted(tmp_path: Path) -> No
         return outcome
 
     begun = take("begin")
-    assert begun.issued == {}
+    assert begun.issue_reasons == {}
     assert begun.pems["etcd"] == files["etcd.pem"]
     assert old in read_trusted(directory)
     assert len(read_trusted(directory)) == 2
-    assert set(take("switch").issued) == {"etcd", "clients/orderapp"}
+    assert set(take("switch").issue_reasons) == {"etcd", "clients/orderapp"}
     take("finish")
     assert old not in read_trusted(directory)
     assert len(read_trusted(directory)) == 1
-    assert provide(directory).issued == {}
+    assert provide(directory).issue_reasons == {}
 
 
 @pytest.mark.parametrize("survived", range(9))
 def test_killed_recovery_is_completed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, survived: int) -> None:
     files = read_host_files(tmp_path / "lost")
     directory = tmp_path / "new"
-    write, left = recovery.write_atomically, [survived]
+    write, left = recovery.write_file_atomically, [survived]
 
     def killed(path: str, content: bytes) -> None:
         if not left[0]:
@@ -87,10 +87,10 @@ def test_killed_recovery_is_completed(tmp_path: Path, monkeypatch: pytest.Monkey
         left[0] -= 1
         write(path, content)
 
-    monkeypatch.setattr(recovery, "write_atomically", killed)
+    monkeypatch.setattr(recovery, "write_file_atomically", killed)
     with pytest.raises(KeyboardInterrupt):
         recover_tls_directory(str(directory), "node1", files, build_options(LATER))
-    monkeypatch.setattr(recovery, "write_atomically", write)
+    monkeypatch.setattr(recovery, "write_file_atomically", write)
     recover_tls_directory(str(directory), "node1", files, build_options(LATER))
     CertificateRotation(str(directory), IssuanceOptions("lab", LATER, 365, 30, 3650), False).start_step("begin")
-    assert provide(directory).issued == {}
+    assert provide(directory).issue_reasons == {}

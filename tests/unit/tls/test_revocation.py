@@ -34,7 +34,7 @@ def openssl(directory, *words):
 
 def verdict(directory, outcome, name):
     """Return what OpenSSL says with the flags that PostgreSQL and HAProxy set."""
-    (directory / "trusted").write_text(outcome.both + outcome.revoked)
+    (directory / "trusted").write_text(outcome.combined_ca_pem + outcome.crl_pem)
     return openssl(directory, "verify", "-crl_check_all", "-CAfile", "trusted", name)
 
 
@@ -47,28 +47,28 @@ def revoked(tmp_path):
 
 
 def test_revoked_certificate_is_rejected_and_replaced(tmp_path, revoked):
-    planned = provide(tmp_path, check_mode=True, revoked=revoked)
-    outcome = provide(tmp_path, revoked=revoked)
-    assert set(planned.issued) == set(outcome.issued) == {"clients/app", "revoked.crl"}
+    planned = provide(tmp_path, check_mode=True, revoked_serials=revoked)
+    outcome = provide(tmp_path, revoked_serials=revoked)
+    assert set(planned.issue_reasons) == set(outcome.issue_reasons) == {"clients/app", "revoked.crl"}
     assert "certificate revoked" in verdict(tmp_path, outcome, "lost")
     assert [verdict(tmp_path, outcome, name) for name in IN_USE] == [f"{name}: OK" for name in IN_USE]
 
 
 def test_keys_are_needed_only_if_the_list_changes(tmp_path, revoked):
-    first = provide(tmp_path, revoked=revoked)
+    first = provide(tmp_path, revoked_serials=revoked)
     (tmp_path / "ca.key").unlink()
-    again = provide(tmp_path, revoked=revoked)
-    assert (again.issued, again.revoked) == ({}, first.revoked)
+    again = provide(tmp_path, revoked_serials=revoked)
+    assert (again.issue_reasons, again.crl_pem) == ({}, first.crl_pem)
     with pytest.raises(OperationError, match="the CA key is not available"):
-        provide(tmp_path, revoked=revoked | {7})
+        provide(tmp_path, revoked_serials=revoked | {7})
 
 
 def test_every_rotation_step_has_the_crls_for_the_next_one(tmp_path, revoked):
-    before = provide(tmp_path, revoked=revoked)
+    before = provide(tmp_path, revoked_serials=revoked)
     for step in ("begin", "switch", "finish"):
         rotation = CertificateRotation(str(tmp_path), IssuanceOptions("lab", NOW, 365, 30, 3650), check_mode=False)
         rotation.start_step(step)
-        after = provide(tmp_path, revoked=revoked)
+        after = provide(tmp_path, revoked_serials=revoked)
         rotation.mark_step_verified(step)
         for outcome in (before, after):
             assert [verdict(tmp_path, outcome, name) for name in IN_USE] == [f"{name}: OK" for name in IN_USE]
@@ -94,7 +94,7 @@ def test_second_site_receives_certificates_but_no_ca_keys(tmp_path):
         shutil.copy(path, second)
     with pytest.raises(OperationError, match="tls_keys_dir"):
         provide(second)
-    assert set(provide(second, keys_dir=str(first)).issued) == {"etcd", "clients/app"}
+    assert set(provide(second, keys_dir=str(first)).issue_reasons) == {"etcd", "clients/app"}
     assert openssl(second, "verify", "-CAfile", first / "ca.crt", "hosts/node1/etcd.pem").endswith(": OK")
     assert not list(second.glob("*.key"))
-    assert provide(second).issued == {}
+    assert provide(second).issue_reasons == {}

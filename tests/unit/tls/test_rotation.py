@@ -21,8 +21,8 @@ from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.certifica
     DesiredCertificate,
     has_matching_key,
     parse_ca,
-    parse_key,
     parse_leaf_certificate,
+    parse_private_key,
 )
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.passphrase import VARIABLE
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.rotation import (
@@ -87,11 +87,11 @@ def test_all_certificates_are_reissued_once(tmp_path):
     before = provide(tmp_path, NOW)
     rotate(tmp_path).start_step("leaves")
     during = provide(tmp_path)
-    assert set(during.issued) == {"etcd", "valkey", "clients/orderapp"}
-    assert during.ca == before.ca
-    assert provide(tmp_path).issued == {}
+    assert set(during.issue_reasons) == {"etcd", "valkey", "clients/orderapp"}
+    assert during.internal_ca_pem == before.internal_ca_pem
+    assert provide(tmp_path).issue_reasons == {}
     rotate(tmp_path).mark_step_verified("leaves")
-    assert provide(tmp_path).issued == {}
+    assert provide(tmp_path).issue_reasons == {}
     assert not (tmp_path / "rotation.json").exists()
 
 
@@ -99,7 +99,7 @@ def test_unfinished_rotation_does_not_satisfy_a_later_one(tmp_path):
     provide(tmp_path, NOW)
     for now in (LATER, LATER + datetime.timedelta(days=90)):
         rotate(tmp_path, now).start_step("leaves")
-        assert set(provide(tmp_path, now).issued) == {"etcd", "valkey", "clients/orderapp"}
+        assert set(provide(tmp_path, now).issue_reasons) == {"etcd", "valkey", "clients/orderapp"}
 
 
 def test_ca_is_replaced_in_three_steps(tmp_path):
@@ -110,12 +110,12 @@ def test_ca_is_replaced_in_three_steps(tmp_path):
         rotate(tmp_path).start_step(step)
         outcome = provide(tmp_path, LATER)
         assert len(read_trusted(tmp_path)) == len(read_trusted(tmp_path, "clients-ca")) == count
-        assert outcome.both == outcome.ca + (tmp_path / "clients-ca.crt").read_text()
+        assert outcome.combined_ca_pem == outcome.internal_ca_pem + (tmp_path / "clients-ca.crt").read_text()
         assert get_issuer(client(tmp_path), old_clients) == (step == "begin")
-        assert outcome.ca == (tmp_path / "ca.crt").read_text()
+        assert outcome.internal_ca_pem == (tmp_path / "ca.crt").read_text()
         new = next((certificate for certificate in read_trusted(tmp_path) if certificate != old), None)
         assert get_issuer(outcome.pems["etcd"], old if step == "begin" else new)
-        assert provide(tmp_path, LATER).issued == {}
+        assert provide(tmp_path, LATER).issue_reasons == {}
         rotate(tmp_path).mark_step_verified(step)
     assert sorted(path.name for path in tmp_path.iterdir()) == FILES
     assert old not in read_trusted(tmp_path)
@@ -143,7 +143,7 @@ def test_each_step_reissues_certificates(tmp_path):
     for hour, step in enumerate(("begin", "switch", "finish"), 1):
         now = NOW + datetime.timedelta(hours=hour)
         rotate(tmp_path, now).start_step(step)
-        assert set(provide(tmp_path, now).issued) == {"etcd", "valkey", "clients/orderapp"}
+        assert set(provide(tmp_path, now).issue_reasons) == {"etcd", "valkey", "clients/orderapp"}
         rotate(tmp_path).mark_step_verified(step)
 
 
@@ -206,7 +206,7 @@ def test_killed_step_is_resumed(tmp_path, monkeypatch, step, writes):
         return act
 
     with monkeypatch.context() as patch:
-        patch.setattr(rotation_module, "write_atomically", dying(rotation_module.write_atomically))
+        patch.setattr(rotation_module, "write_file_atomically", dying(rotation_module.write_file_atomically))
         patch.setattr(os, "replace", dying(os.replace))
         with contextlib.suppress(KilledError):
             rotate(tmp_path).start_step(step)
@@ -239,11 +239,11 @@ def test_missing_key_is_rejected_before_any_change(tmp_path):
 
 def test_old_key_is_kept_until_the_end(tmp_path):
     provide(tmp_path, NOW)
-    old = parse_key((tmp_path / "ca.key").read_bytes())
+    old = parse_private_key((tmp_path / "ca.key").read_bytes())
     for step in ("begin", "switch"):
         rotate(tmp_path).start_step(step)
         rotate(tmp_path).mark_step_verified(step)
-    assert has_matching_key(read_trusted(tmp_path)[0], parse_key((tmp_path / "ca.key.previous").read_bytes()))
+    assert has_matching_key(read_trusted(tmp_path)[0], parse_private_key((tmp_path / "ca.key.previous").read_bytes()))
     assert has_matching_key(read_trusted(tmp_path)[0], old)
 
 
@@ -326,8 +326,8 @@ def test_passphrase_encrypts_keys_once_and_openssl_can_decrypt_them(tmp_path, mo
     checked = CertificateStore(
         str(tmp_path), IssuanceOptions("lab", LATER, 365, 30, 3650), check_mode=True
     ).ensure_certificates("node1", DESIRED_STATES, {})
-    assert checked.encrypted == sorted(list_unencrypted_keys(tmp_path)) == ["ca.key", "clients-ca.key"]
-    assert [provide(tmp_path).encrypted for _run in range(2)] == [checked.encrypted, []]
+    assert checked.encrypted_key_files == sorted(list_unencrypted_keys(tmp_path)) == ["ca.key", "clients-ca.key"]
+    assert [provide(tmp_path).encrypted_key_files for _run in range(2)] == [checked.encrypted_key_files, []]
     assert list_unencrypted_keys(tmp_path) == []
     assert (
         subprocess.check_output(["openssl", "pkey", "-in", tmp_path / "ca.key", "-passin", f"env:{VARIABLE}"]) == before
@@ -336,7 +336,7 @@ def test_passphrase_encrypts_keys_once_and_openssl_can_decrypt_them(tmp_path, mo
 
 def test_no_step_of_a_rotation_leaves_a_readable_key(tmp_path, monkeypatch):
     monkeypatch.setenv(VARIABLE, PASSPHRASE)
-    assert provide(tmp_path, NOW).encrypted == []
+    assert provide(tmp_path, NOW).encrypted_key_files == []
     for step in ("begin", "switch", "finish"):
         rotate(tmp_path).start_step(step)
         assert list_unencrypted_keys(tmp_path) == []
