@@ -137,21 +137,11 @@
 
     - name: Issue a certificate for the standalone server from the cluster CA
       holdfast.persistence._tls_files:
-        provider: "{{ cluster_plan.tls.provider }}"
-        directory: "{{ cluster_plan.tls.dir }}"
-        dest: "{{ cluster_plan.tls_dir }}"
-        host: "{{ inventory_hostname }}"
-        organization: "{{ cluster_plan.name }}"
         certificates:
           - service: standalone
             common_name: "{{ inventory_hostname }}"
             names: ["{{ inventory_hostname }}", "{{ cluster_plan.address }}"]
             owner: postgres
-        days: "{{ cluster_plan.tls.days }}"
-        renew_days: "{{ cluster_plan.tls.renew_days }}"
-        ca_days: "{{ cluster_plan.tls.ca_days }}"
-        revoked: "{{ cluster_plan.tls.revoked }}"
-        keys_dir: "{{ cluster_plan.tls.keys_dir }}"
       when: not __adopt.__adopt_done
 
     - name: Allow the cluster's hosts to replicate from the standalone server
