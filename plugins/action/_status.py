@@ -59,11 +59,9 @@ class ActionModule(RemoteAction):
         else:
             selection = targets.select_status_queries(options["playbook"], options["options"])
         names = targets.select_queries_for_host(host, groups, selection, unreachable if options["retry"] else None)
-        queries, secrets = task_vars["cluster_plan"]["checks"]["queries"], SecretResolver(self._loader, task_vars)
-        try:
-            wanted = {name: secrets.resolve_refs(queries[name]) | selection[name] for name in names if name in queries}
-        except OperationError as error:
-            raise AnsibleActionFail(str(error)) from None
+        queries = task_vars["cluster_plan"]["checks"]["queries"]
+        resolved = self._resolve_secrets({name: queries[name] for name in names if name in queries}, task_vars)
+        wanted = {name: query | selection[name] for name, query in resolved.items()}
         # A member that is down or behind does not know everything that the primary's data needs.
         members = (
             preconditions.select_successful_results(merge_query_results(task_vars, "__status"), "requirements")
@@ -92,18 +90,8 @@ class ActionModule(RemoteAction):
 
     def _check_backup_destinations(self, checks, task_vars):
         """Run checks of the backup destinations with the controller's passphrases, and fail on any finding."""
-        try:
-            query = SecretResolver(self._loader, task_vars).resolve_refs(
-                task_vars["cluster_plan"]["checks"]["queries"]["destinations"]
-            )
-        except OperationError as error:
-            raise AnsibleActionFail(str(error)) from None
-        arguments = targets.build_local_query_arguments("destinations", **{**query, "checks": checks})
-        done = self._execute_module("holdfast.persistence._status", arguments, task_vars=task_vars)
-        answer = done.get("answers", {}).get("destinations") or {
-            "errors": [format_module_failure("", done)],
-            "result": {},
-        }
+        query = self._resolve_secrets(task_vars["cluster_plan"]["checks"]["queries"]["destinations"], task_vars)
+        answer = self._run_local_query("destinations", {**query, "checks": checks}, task_vars)
         problems = [f"Cannot check the backup destinations: {error}." for error in answer["errors"]]
         for one in answer["result"].get("findings", ()):
             problems.append(f"Backup destination {one['where']}: {one['found']}. {one['remedy']}")
@@ -113,13 +101,22 @@ class ActionModule(RemoteAction):
 
     def _run_single_query(self, name, task_vars):
         """Return the result of one query with its default options."""
-        done = self._execute_module(
-            "holdfast.persistence._status", targets.build_local_query_arguments(name), task_vars=task_vars
-        )
-        answer = done.get("answers", {}).get(name, {})
-        if done.get("failed") or answer["errors"]:
-            raise AnsibleActionFail("; ".join(answer.get("errors", ())) or format_module_failure("", done))
+        answer = self._run_local_query(name, {}, task_vars)
+        if answer["errors"]:
+            raise AnsibleActionFail("; ".join(answer["errors"]))
         return {"changed": False, **answer["result"]}
+
+    def _run_local_query(self, name, options, task_vars):
+        """Return the `result` and the `errors` of one query."""
+        arguments = targets.build_local_query_arguments(name, **options)
+        done = self._execute_module("holdfast.persistence._status", arguments, task_vars=task_vars)
+        return done.get("answers", {}).get(name) or {"errors": [format_module_failure("", done)], "result": {}}
+
+    def _resolve_secrets(self, value, task_vars):
+        try:
+            return SecretResolver(self._loader, task_vars).resolve_refs(value)
+        except OperationError as error:
+            raise AnsibleActionFail(str(error)) from None
 
 
 def merge_query_results(task_vars, *registered):

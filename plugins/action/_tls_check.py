@@ -8,6 +8,8 @@ from __future__ import annotations
 
 import datetime
 
+from ansible.module_utils.common.validation import check_type_path
+
 from ..plugin_utils.remote_action import RemoteAction
 from ..plugin_utils.tls.action_support import report_certificate_errors
 from ..plugin_utils.tls.rotation import issue_probe_certificates
@@ -19,13 +21,9 @@ class ActionModule(RemoteAction):
     def run(self, tmp=None, task_vars=None):
         super().run(tmp, task_vars)
         arguments = dict(self._task.args)
-        directory, organization = arguments.pop("directory", ""), arguments.pop("organization", "")
-        if directory:
+        if arguments.get("test_trust"):
+            plan, now = task_vars["cluster_plan"], datetime.datetime.now(datetime.UTC)
             addresses = sorted({endpoint["address"] for endpoint in arguments["endpoints"]})
             with report_certificate_errors():
-                arguments |= issue_probe_certificates(
-                    directory, organization, datetime.datetime.now(datetime.UTC), addresses
-                )
-        return self._execute_module(
-            module_name="holdfast.persistence._tls_check", module_args=arguments, task_vars=task_vars
-        )
+                arguments |= issue_probe_certificates(check_type_path(plan["tls"]["dir"]), plan["name"], now, addresses)
+        return self._execute_module("holdfast.persistence._tls_check", arguments, task_vars=task_vars)

@@ -56,23 +56,16 @@ options:
     description: Path of the CA bundle on the host.
     type: path
     required: true
-  directory:
-    description:
-      - CA directory on the controller. During a rotation, test client certificates are issued from these CAs to check which ones the
-        servers trust.
-      - If empty, no test certificates are issued.
-    type: path
-    default: ""
-  organization:
-    description: Organization name in the subject of the test certificates.
-    type: str
-    default: ""
+  test_trust:
+    description: Whether the action plugin issues the following four certificates during a rotation of the CAs in C(cluster_plan).
+    type: bool
+    default: false
   trusted:
-    description: PEM client certificate that servers must accept. Issued by a CA in O(directory).
+    description: PEM client certificate that servers must accept.
     type: str
     default: ""
   distrusted:
-    description: PEM client certificate that servers must reject. Issued by a CA in O(directory).
+    description: PEM client certificate that servers must reject.
     type: str
     default: ""
   clients_trusted:
@@ -92,7 +85,7 @@ options:
     type: bool
     default: true
 requirements:
-  - cryptography >= 42 (on the controller, for O(directory))
+  - cryptography >= 42 (on the controller, for O(test_trust))
 """
 
 EXAMPLES = r"""
@@ -140,8 +133,7 @@ def main() -> None:
         argument_spec={
             "endpoints": {"type": "list", "elements": "dict", "required": True, "options": ENDPOINT_SPEC},
             "ca_cert": {"type": "path", "required": True},
-            "directory": {"type": "path", "default": ""},
-            "organization": {"type": "str", "default": ""},
+            "test_trust": {"type": "bool", "default": False},
             **{kind: {"type": "str", "default": "", "no_log": True} for kind in PROBE_CERTIFICATES},
             "wait_timeout": {"type": "float", "default": 15},
             "fail": {"type": "bool", "default": True},

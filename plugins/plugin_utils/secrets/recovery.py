@@ -10,7 +10,7 @@ from __future__ import annotations
 import hashlib
 import json
 import re
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
 from yaml import safe_load
@@ -19,7 +19,7 @@ from ...module_utils.errors import OperationError
 from ...module_utils.postgresql import scram
 from ...module_utils.valkey.host.config import parse_config
 
-NamedSecrets = Iterator[tuple[str, Any]]
+NamedSecrets = Iterable[tuple[str, Any]]
 
 VALKEY_CONFIG = re.compile(r"/etc/valkey/valkey-\d+\.conf")
 
@@ -49,14 +49,12 @@ def extract_secrets(
         "/etc/patroni/config.yml": _parse_patroni_secrets,
         "/etc/pgbouncer/userlist.txt": _parse_pgbouncer_secrets,
         "/etc/pgbackrest.conf": _parse_pgbackrest_secrets,
-        "/etc/holdfast/kept-secrets.json": lambda text: iter(json.loads(text).items()),
+        "/etc/holdfast/kept-secrets.json": lambda text: json.loads(text).items(),
         "/etc/holdfast/backup.json": _parse_backup_secrets,
-        "/etc/holdfast/valkey-respread.json": lambda text: iter(
-            [("valkey_respread", json.loads(text).get("password"))]
-        ),
-        "/etc/holdfast/holdfast-metrics.json": lambda text: iter(
-            [("valkey_watcher", json.loads(text).get("valkey", {}).get("password"))]
-        ),
+        "/etc/holdfast/valkey-respread.json": lambda text: [("valkey_respread", json.loads(text).get("password"))],
+        "/etc/holdfast/holdfast-metrics.json": lambda text: [
+            ("valkey_watcher", json.loads(text).get("valkey", {}).get("password"))
+        ],
         # The same password is listed under each instance's address.
         "/etc/holdfast/valkey-exporter.json": lambda text: (
             ("valkey_monitor", password) for password in json.loads(text).values()

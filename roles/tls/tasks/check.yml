@@ -4,7 +4,5 @@
   holdfast.persistence._tls_check:
     endpoints: "{{ cluster_plan.tls.endpoints }}"
     ca_cert: "{{ cluster_plan.ca_cert }}"
-    # The action issues a temporary certificate from each CA in this directory to test which CAs a server trusts.
-    directory: "{{ cluster_plan.tls.dir if cluster_plan.tls.provider == 'internal' else '' }}"
-    organization: "{{ cluster_plan.name }}"
+    test_trust: "{{ cluster_plan.tls.provider == 'internal' }}"
     wait_timeout: "{{ cluster_plan.tls.check_timeout }}"
