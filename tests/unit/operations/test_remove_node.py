@@ -76,7 +76,6 @@ def test_valkey_primary_is_moved_in_replication_mode(hosts: remove_node.Hosts) -
         ({"ansible_run_tags": ["host"]}, set()),
         ({"ansible_skip_tags": ["valkey"]}, ROLES - {"valkey"}),
     ],
-    ids=str,
 )
 def test_tags_select_the_components(hosts: remove_node.Hosts, tags: dict[str, list[str]], removed: set[str]) -> None:
     hosts.tags |= tags
