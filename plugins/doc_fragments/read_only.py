@@ -8,7 +8,7 @@ from __future__ import annotations
 
 
 class ModuleDocFragment:
-    """The holdfast.persistence.read_only documentation fragment."""
+    """The holdfast.persistence.read_only documentation fragment and its section for health checks."""
 
     DOCUMENTATION = r"""
 attributes:
@@ -18,4 +18,13 @@ attributes:
   diff_mode:
     description: This module does not return a diff.
     support: none
+"""
+
+    CHECK = r"""
+options:
+  fail_on:
+    description: Minimum severity that fails the task. With V(none), findings never cause a failure.
+    type: str
+    choices: [none, warning, critical]
+    default: critical
 """

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 
 class ModuleDocFragment:
-    """The holdfast.persistence.valkey documentation fragment and its server, sentinel and moves sections."""
+    """The holdfast.persistence.valkey documentation fragment and its server, seeds, sentinel and moves sections."""
 
     DOCUMENTATION = r"""
 options:
@@ -60,6 +60,15 @@ options:
     description: Port to connect to. If O(tls) is enabled, specify the TLS port.
     type: int
     default: 6379
+"""
+
+    SEEDS = r"""
+options:
+  nodes:
+    description: Seed nodes in C(address:port) format. The first reachable node is used to discover the rest of the cluster.
+    type: list
+    elements: str
+    required: true
 """
 
     SENTINEL = r"""

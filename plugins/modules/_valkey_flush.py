@@ -14,14 +14,9 @@ author: The holdfast.persistence authors (@holdfast)
 description:
   - Use this module to discard stale cache entries after a point-in-time recovery of the database.
   - Every slot must have a reachable primary, so that no keys are missed.
-options:
-  nodes:
-    description: Seed nodes in C(address:port) format. The first reachable node is used to discover the rest of the cluster.
-    type: list
-    elements: str
-    required: true
 extends_documentation_fragment:
   - holdfast.persistence.valkey
+  - holdfast.persistence.valkey.seeds
   - holdfast.persistence.valkey.sentinel
 """
 

@@ -28,11 +28,6 @@ options:
     type: list
     elements: str
     default: []
-  fail_on:
-    description: Fail if any finding has this severity or higher.
-    type: str
-    choices: [none, warning, critical]
-    default: critical
   wait_timeout:
     description: Maximum number of seconds to wait for a leader to be elected.
     type: float
@@ -40,6 +35,7 @@ options:
 extends_documentation_fragment:
   - holdfast.persistence.etcd
   - holdfast.persistence.read_only
+  - holdfast.persistence.read_only.check
 """
 
 EXAMPLES = r"""

@@ -146,13 +146,9 @@ options:
     description: Critical threshold for the age of a prepared transaction, in seconds.
     type: float
     default: 3600
-  fail_on:
-    description: Minimum severity that fails the task. With V(none), findings never cause a failure.
-    type: str
-    choices: [none, warning, critical]
-    default: critical
 extends_documentation_fragment:
   - holdfast.persistence.read_only
+  - holdfast.persistence.read_only.check
 """
 
 EXAMPLES = r"""

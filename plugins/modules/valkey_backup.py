@@ -22,11 +22,6 @@ description:
     SHA-256 checksums. The directory is named C(LABEL.partial) until it is complete. The next run removes incomplete backups.
   - The module waits if slots are migrating, a primary is down, or a server is already saving a snapshot or rewriting its AOF.
 options:
-  nodes:
-    description: Seed nodes in C(address:port) format. The first reachable node is used to discover the rest of the cluster.
-    type: list
-    elements: str
-    required: true
   backup_dir:
     description: Backup directory on this host.
     type: path
@@ -72,6 +67,7 @@ options:
     default: 0
 extends_documentation_fragment:
   - holdfast.persistence.valkey
+  - holdfast.persistence.valkey.seeds
   - holdfast.persistence.valkey.sentinel
 attributes:
   check_mode:

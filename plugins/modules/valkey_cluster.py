@@ -59,7 +59,7 @@ seealso:
 EXAMPLES = r"""
 - name: Create a cluster on three hosts with two instances each
   holdfast.persistence.valkey_cluster:
-    nodes:
+    nodes: &nodes
       - {address: 198.18.0.11, port: 7001, host: node1, zone: a}
       - {address: 198.18.0.11, port: 7002, host: node1, zone: a}
       - {address: 198.18.0.12, port: 7001, host: node2, zone: b}
@@ -76,13 +76,7 @@ EXAMPLES = r"""
 
 - name: Migrate slots for up to 30 seconds at a time
   holdfast.persistence.valkey_cluster:
-    nodes:
-      - {address: 198.18.0.11, port: 7001, host: node1, zone: a}
-      - {address: 198.18.0.11, port: 7002, host: node1, zone: a}
-      - {address: 198.18.0.12, port: 7001, host: node2, zone: b}
-      - {address: 198.18.0.12, port: 7002, host: node2, zone: b}
-      - {address: 198.18.0.13, port: 7001, host: node3, zone: c}
-      - {address: 198.18.0.13, port: 7002, host: node3, zone: c}
+    nodes: *nodes
     time_budget: 30
   register: moved
   until: moved.remaining == 0

@@ -83,7 +83,7 @@ seealso:
 EXAMPLES = r"""
 - name: Remove the nodes of a failed host
   holdfast.persistence.valkey_forget:
-    nodes:
+    nodes: &nodes
       - {address: 198.18.0.11, port: 7001}
       - {address: 198.18.0.11, port: 7002}
       - {address: 198.18.0.12, port: 7001}
@@ -94,11 +94,7 @@ EXAMPLES = r"""
 
 - name: Show which nodes would be removed
   holdfast.persistence.valkey_forget:
-    nodes:
-      - {address: 198.18.0.11, port: 7001}
-      - {address: 198.18.0.11, port: 7002}
-      - {address: 198.18.0.12, port: 7001}
-      - {address: 198.18.0.12, port: 7002}
+    nodes: *nodes
     failed_nodes:
       - {address: 198.18.0.13, port: 7001}
   check_mode: true

@@ -50,15 +50,11 @@ options:
     description: Maximum number of seconds that a replication link can be idle.
     type: int
     default: 30
-  fail_on:
-    description: Minimum severity that causes the task to fail.
-    type: str
-    choices: [none, warning, critical]
-    default: critical
 extends_documentation_fragment:
   - holdfast.persistence.valkey
   - holdfast.persistence.valkey.sentinel
   - holdfast.persistence.read_only
+  - holdfast.persistence.read_only.check
   - holdfast.persistence.valkey_nodes
 seealso:
   - module: holdfast.persistence.valkey_cluster
@@ -67,7 +63,7 @@ seealso:
 EXAMPLES = r"""
 - name: Fail on critical findings
   holdfast.persistence.valkey_replication_check:
-    nodes:
+    nodes: &nodes
       - {address: 198.18.0.11, port: 7001, host: node1, zone: a}
       - {address: 198.18.0.11, port: 7002, host: node1, zone: a}
       - {address: 198.18.0.12, port: 7001, host: node2, zone: b}
@@ -84,13 +80,7 @@ EXAMPLES = r"""
 
 - name: Report findings without failing the task
   holdfast.persistence.valkey_replication_check:
-    nodes:
-      - {address: 198.18.0.11, port: 7001, host: node1, zone: a}
-      - {address: 198.18.0.11, port: 7002, host: node1, zone: a}
-      - {address: 198.18.0.12, port: 7001, host: node2, zone: b}
-      - {address: 198.18.0.12, port: 7002, host: node2, zone: b}
-      - {address: 198.18.0.13, port: 7001, host: node3, zone: c}
-      - {address: 198.18.0.13, port: 7002, host: node3, zone: c}
+    nodes: *nodes
     replicas: 1
     fail_on: none
   register: check

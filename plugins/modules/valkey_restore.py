@@ -23,11 +23,6 @@ description:
   - The restore can safely be interrupted at any point. Progress is saved alongside the backups, so the next run can resume or roll back.
   - Before changing anything, the module verifies SHA-256 checksums, version compatibility, available memory and slot coverage.
 options:
-  nodes:
-    description: Seed nodes in C(address:port) format. The first reachable node is used to discover the rest of the cluster.
-    type: list
-    elements: str
-    required: true
   backup_dir:
     description:
       - Backup directory on this host.
@@ -87,6 +82,7 @@ options:
     default: valkey-server
 extends_documentation_fragment:
   - holdfast.persistence.valkey
+  - holdfast.persistence.valkey.seeds
   - holdfast.persistence.valkey.sentinel
 attributes:
   check_mode:
