@@ -80,6 +80,7 @@ from ..module_utils.errors import OperationError
 from ..module_utils.events import akka, azure_download, export
 from ..module_utils.events.azure_account import AccountSettings, StorageAccount
 from ..module_utils.events.azure_download import DownloadOptions, ImportedActorProgress
+from ..module_utils.module_runner import run_module
 
 
 def run(module: AnsibleModule) -> dict[str, object]:
@@ -105,27 +106,26 @@ def run(module: AnsibleModule) -> dict[str, object]:
 
 def main() -> None:
     """Run the module."""
-    module = AnsibleModule(
-        argument_spec={
-            "connection_string": {"type": "str", "no_log": True},
-            "account": {"type": "str"},
-            "table": {"type": "str", "default": "AkkaPersistenceDefaultTable"},
-            "container": {"type": "str", "default": "akka-persistence-default-container"},
-            "snapshots_dir": {"type": "str", "default": ""},
-            "mapping": {"type": "str", "choices": list(akka.MAPPINGS), "default": "default"},
-            "known": {"type": "dict", "default": {}},
-            "accept_adapters": {"type": "bool", "default": False},
-            "directory": {"type": "path", "required": True},
-            "part": {"type": "int", "default": azure_download.PART_EVENTS},
-        },
+    argument_spec = {
+        "connection_string": {"type": "str", "no_log": True},
+        "account": {"type": "str"},
+        "table": {"type": "str", "default": "AkkaPersistenceDefaultTable"},
+        "container": {"type": "str", "default": "akka-persistence-default-container"},
+        "snapshots_dir": {"type": "str", "default": ""},
+        "mapping": {"type": "str", "choices": list(akka.MAPPINGS), "default": "default"},
+        "known": {"type": "dict", "default": {}},
+        "accept_adapters": {"type": "bool", "default": False},
+        "directory": {"type": "path", "required": True},
+        "part": {"type": "int", "default": azure_download.PART_EVENTS},
+    }
+    failures = {OperationError: "Cannot read the Azure journal: {error}"}
+    run_module(
+        run,
+        argument_spec,
+        failures,
         mutually_exclusive=[("connection_string", "account")],
         required_one_of=[("connection_string", "account")],
-        supports_check_mode=True,
     )
-    try:
-        module.exit_json(**run(module))
-    except OperationError as error:
-        module.fail_json(msg=f"Cannot read the Azure journal: {error}")
 
 
 if __name__ == "__main__":

@@ -34,6 +34,7 @@ from ansible.module_utils.basic import AnsibleModule
 from ..module_utils.host.apt.release import rewrite_release_suites
 from ..module_utils.host.apt.source_files import list_source_files, write_changed_files
 from ..module_utils.host.files.content import read_text
+from ..module_utils.module_runner import run_module
 
 
 def run(module: AnsibleModule) -> dict[str, object]:
@@ -47,17 +48,11 @@ def run(module: AnsibleModule) -> dict[str, object]:
 
 def main() -> None:
     """Run the module."""
-    module = AnsibleModule(
-        argument_spec={
-            "former": {"type": "str", "required": True},
-            "release": {"type": "str", "required": True},
-        },
-        supports_check_mode=True,
-    )
-    try:
-        module.exit_json(**run(module))
-    except OSError as error:
-        module.fail_json(msg=f"Cannot update the package sources: {error}.")
+    argument_spec = {
+        "former": {"type": "str", "required": True},
+        "release": {"type": "str", "required": True},
+    }
+    run_module(run, argument_spec, {OSError: "Cannot update the package sources: {error}."})
 
 
 if __name__ == "__main__":

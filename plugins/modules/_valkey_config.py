@@ -130,6 +130,7 @@ from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils.errors import OperationError
 from ..module_utils.host.files.content import read_text, replace_file
+from ..module_utils.module_runner import run_module
 from ..module_utils.valkey.host import config_planner, identity
 from ..module_utils.valkey.host.config_planner import ConfigStep, InstanceState, RunningServerState
 from ..module_utils.valkey.host.live_server import LiveServer, hash_content
@@ -397,30 +398,22 @@ def main() -> None:
         "slots": {"type": "str"},
         "state": {"type": "str", "choices": ["present", "absent"]},
     }
-    module = AnsibleModule(
-        argument_spec={
-            "instances": {"type": "list", "elements": "dict", "required": True, "options": instance_spec},
-            "config": {"type": "str", "required": True},
-            "settings": {"type": "dict", "default": {}},
-            "acl": {"type": "str", "required": True, "no_log": True},
-            "password": {"type": "str", "required": True, "no_log": True},
-            "previous_passwords": {"type": "list", "elements": "str", "default": [], "no_log": True},
-            "replication_password": {"type": "str", "required": True, "no_log": True},
-            "version": {"type": "str", "default": ""},
-            "memory_fraction": {"type": "float", "default": 0.6},
-            "config_dir": {"type": "path", "default": "/etc/valkey"},
-            "run_dir": {"type": "path", "default": "/run/holdfast/valkey"},
-            "owner": {"type": "str", "default": "valkey"},
-            "group": {"type": "str", "default": "valkey"},
-        },
-        supports_check_mode=True,
-    )
-    try:
-        module.exit_json(**run(module))
-    except OperationError as error:
-        module.fail_json(msg=str(error))
-    except OSError as error:
-        module.fail_json(msg=f"valkey_config: {error}")
+    argument_spec = {
+        "instances": {"type": "list", "elements": "dict", "required": True, "options": instance_spec},
+        "config": {"type": "str", "required": True},
+        "settings": {"type": "dict", "default": {}},
+        "acl": {"type": "str", "required": True, "no_log": True},
+        "password": {"type": "str", "required": True, "no_log": True},
+        "previous_passwords": {"type": "list", "elements": "str", "default": [], "no_log": True},
+        "replication_password": {"type": "str", "required": True, "no_log": True},
+        "version": {"type": "str", "default": ""},
+        "memory_fraction": {"type": "float", "default": 0.6},
+        "config_dir": {"type": "path", "default": "/etc/valkey"},
+        "run_dir": {"type": "path", "default": "/run/holdfast/valkey"},
+        "owner": {"type": "str", "default": "valkey"},
+        "group": {"type": "str", "default": "valkey"},
+    }
+    run_module(run, argument_spec, {OperationError: "{error}", OSError: "valkey_config: {error}"})
 
 
 if __name__ == "__main__":

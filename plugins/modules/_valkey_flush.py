@@ -31,7 +31,7 @@ from ansible.module_utils.basic import AnsibleModule
 from ..module_utils.backup.valkey.restore_run import TargetCluster
 from ..module_utils.valkey import connection
 from ..module_utils.valkey.connection import ClientPool
-from ..module_utils.valkey.module_runner import run_module
+from ..module_utils.valkey.module_runner import run_valkey_module
 from ..module_utils.valkey.node_options import parse_endpoints
 
 ARGUMENTS: dict[str, Any] = {
@@ -54,7 +54,7 @@ def run(module: AnsibleModule) -> dict[str, Any]:
 
 def main() -> None:
     """Run the module."""
-    run_module(AnsibleModule(argument_spec=ARGUMENTS, supports_check_mode=True), run)
+    run_valkey_module(run, ARGUMENTS)
 
 
 if __name__ == "__main__":

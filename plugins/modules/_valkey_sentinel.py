@@ -49,6 +49,7 @@ from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils.errors import OperationError
 from ..module_utils.host.files.content import read_text, replace_file
+from ..module_utils.module_runner import run_module
 from ..module_utils.valkey import connection
 from ..module_utils.valkey.connection import ClientPool
 from ..module_utils.valkey.host import startup_files
@@ -91,11 +92,7 @@ def run(module: AnsibleModule) -> dict[str, Any]:
 
 def main() -> None:
     """Run the module."""
-    module = AnsibleModule(argument_spec=ARGUMENTS, supports_check_mode=True)
-    try:
-        module.exit_json(**run(module))
-    except (OperationError, OSError) as error:
-        module.fail_json(msg=str(error))
+    run_module(run, ARGUMENTS, {OperationError: "{error}", OSError: "{error}"})
 
 
 if __name__ == "__main__":

@@ -76,6 +76,7 @@ from ..module_utils.errors import OperationError
 from ..module_utils.events import akka, akka_export, arguments
 from ..module_utils.events.archive import AKKA
 from ..module_utils.events.export_module import EXPORT_ARGUMENTS, run_export
+from ..module_utils.module_runner import run_module
 
 
 def run(module: AnsibleModule) -> dict[str, object]:
@@ -85,20 +86,14 @@ def run(module: AnsibleModule) -> dict[str, object]:
 
 def main() -> None:
     """Run the module."""
-    module = AnsibleModule(
-        argument_spec={
-            **arguments.COMMON_ARGUMENTS,
-            **EXPORT_ARGUMENTS,
-            "mapping": {"type": "str", "choices": list(akka.MAPPINGS), "default": "default"},
-            "schema": {"type": "str", "default": ""},
-            "snapshot_schema": {"type": "str", "default": ""},
-        },
-        supports_check_mode=True,
-    )
-    try:
-        module.exit_json(**run(module))
-    except OperationError as error:
-        module.fail_json(msg=f"Cannot export the journal from {module.params['login_db']}: {error}")
+    argument_spec = {
+        **arguments.COMMON_ARGUMENTS,
+        **EXPORT_ARGUMENTS,
+        "mapping": {"type": "str", "choices": list(akka.MAPPINGS), "default": "default"},
+        "schema": {"type": "str", "default": ""},
+        "snapshot_schema": {"type": "str", "default": ""},
+    }
+    run_module(run, argument_spec, {OperationError: "Cannot export the journal from {params[login_db]}: {error}"})
 
 
 if __name__ == "__main__":

@@ -137,6 +137,7 @@ from ..module_utils.errors import OperationError
 from ..module_utils.events import akka, akka_import, arguments, export
 from ..module_utils.events.akka_import import AkkaImportOptions
 from ..module_utils.events.import_target import BATCH
+from ..module_utils.module_runner import run_module
 
 
 def run(module: AnsibleModule) -> dict[str, object]:
@@ -153,24 +154,18 @@ def run(module: AnsibleModule) -> dict[str, object]:
 
 def main() -> None:
     """Run the module."""
-    module = AnsibleModule(
-        argument_spec={
-            **arguments.COMMON_ARGUMENTS,
-            "mapping": {"type": "str", "choices": list(akka.MAPPINGS), "default": "default"},
-            "schema": {"type": "str", "default": ""},
-            "snapshot_schema": {"type": "str", "default": ""},
-            "ordering": {"type": "str", "choices": [akka.DENSE, akka.KEEP], "default": akka.DENSE},
-            "on_conflict": {"type": "str", "choices": ["refuse", "skip"], "default": "refuse"},
-            "identity": {"type": "str", "default": "", "no_log": True},
-            "batch": {"type": "int", "default": BATCH},
-            "offsets": {"type": "dict", "default": {}},
-        },
-        supports_check_mode=True,
-    )
-    try:
-        module.exit_json(**run(module))
-    except OperationError as error:
-        module.fail_json(msg=f"Cannot import the journal into {module.params['login_db']}: {error}")
+    argument_spec = {
+        **arguments.COMMON_ARGUMENTS,
+        "mapping": {"type": "str", "choices": list(akka.MAPPINGS), "default": "default"},
+        "schema": {"type": "str", "default": ""},
+        "snapshot_schema": {"type": "str", "default": ""},
+        "ordering": {"type": "str", "choices": [akka.DENSE, akka.KEEP], "default": akka.DENSE},
+        "on_conflict": {"type": "str", "choices": ["refuse", "skip"], "default": "refuse"},
+        "identity": {"type": "str", "default": "", "no_log": True},
+        "batch": {"type": "int", "default": BATCH},
+        "offsets": {"type": "dict", "default": {}},
+    }
+    run_module(run, argument_spec, {OperationError: "Cannot import the journal into {params[login_db]}: {error}"})
 
 
 if __name__ == "__main__":

@@ -84,6 +84,7 @@ from ..module_utils.etcd.client import EtcdClient, EtcdError, build_argument_spe
 from ..module_utils.etcd.cluster import EtcdCluster
 from ..module_utils.etcd.observe import wait_for_cluster_state
 from ..module_utils.etcd.space import NOSPACE, MaintenanceStep, explain_remaining_space_shortage, plan_space_reclamation
+from ..module_utils.module_runner import run_module
 
 # ErrGRPCCompacted in api/v3rpc/rpctypes/error.go. An earlier run already compacted this revision.
 COMPACTED = "required revision has been compacted"
@@ -168,20 +169,12 @@ def reclaim_space(module: AnsibleModule) -> dict[str, Any]:
 
 def main() -> None:
     """Run the module."""
-    module = AnsibleModule(
-        argument_spec=build_argument_spec()
-        | {
-            "quota_mebibytes": {"type": "int", "default": 2048},
-            "defragment_timeout": {"type": "float", "default": 120},
-        },
-        supports_check_mode=True,
-    )
-    try:
-        module.exit_json(**reclaim_space(module))
-    except OperationError as error:
-        module.fail_json(msg=f"Cannot reclaim space in etcd: {error}.")
-    except EtcdError as error:
-        module.fail_json(msg=str(error))
+    argument_spec = build_argument_spec() | {
+        "quota_mebibytes": {"type": "int", "default": 2048},
+        "defragment_timeout": {"type": "float", "default": 120},
+    }
+    failures = {OperationError: "Cannot reclaim space in etcd: {error}.", EtcdError: "{error}"}
+    run_module(reclaim_space, argument_spec, failures)
 
 
 if __name__ == "__main__":

@@ -156,6 +156,7 @@ from ..module_utils.etcd.membership import (
 )
 from ..module_utils.etcd.observe import wait_for_cluster_state
 from ..module_utils.host.polling import Deadline
+from ..module_utils.module_runner import run_module
 
 # From api/v3rpc/rpctypes/error.go. ErrGRPCMemberNotLearner occurs if an earlier request succeeded but its response was lost.
 NOT_CAUGHT_UP = "can only promote a learner member which is in sync with leader"
@@ -284,24 +285,16 @@ def reconcile_membership(module: AnsibleModule) -> dict[str, Any]:
 
 def main() -> None:
     """Run the module."""
-    module = AnsibleModule(
-        argument_spec=build_argument_spec()
-        | {
-            "name": {"type": "str", "required": True},
-            "peer_url": {"type": "str", "required": True},
-            "state": {"type": "str", "choices": ["joined", "voting", "moved", "follower", "absent"], "required": True},
-            "data_dir": {"type": "path"},
-            "fault_tolerance": {"type": "int", "default": 1},
-            "wait_timeout": {"type": "float", "default": 60},
-        },
-        supports_check_mode=True,
-    )
-    try:
-        module.exit_json(**reconcile_membership(module))
-    except OperationError as error:
-        module.fail_json(msg=f"The etcd membership was not changed. {error}.")
-    except EtcdError as error:
-        module.fail_json(msg=str(error))
+    argument_spec = build_argument_spec() | {
+        "name": {"type": "str", "required": True},
+        "peer_url": {"type": "str", "required": True},
+        "state": {"type": "str", "choices": ["joined", "voting", "moved", "follower", "absent"], "required": True},
+        "data_dir": {"type": "path"},
+        "fault_tolerance": {"type": "int", "default": 1},
+        "wait_timeout": {"type": "float", "default": 60},
+    }
+    failures = {OperationError: "The etcd membership was not changed. {error}.", EtcdError: "{error}"}
+    run_module(reconcile_membership, argument_spec, failures)
 
 
 if __name__ == "__main__":

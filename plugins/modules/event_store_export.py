@@ -124,6 +124,7 @@ from ..module_utils.errors import OperationError
 from ..module_utils.events import arguments, ranges
 from ..module_utils.events.export import export_store
 from ..module_utils.events.export_module import EXPORT_ARGUMENTS, run_export
+from ..module_utils.module_runner import run_module
 
 
 def run(module: AnsibleModule) -> dict[str, object]:
@@ -133,26 +134,20 @@ def run(module: AnsibleModule) -> dict[str, object]:
 
 def main() -> None:
     """Run the module."""
-    module = AnsibleModule(
-        argument_spec={
-            **arguments.COMMON_ARGUMENTS,
-            **EXPORT_ARGUMENTS,
-            "schema": {"type": "str", "default": "events"},
-            "since": {"type": "str", "default": ""},
-            "until": {"type": "str", "default": ""},
-            "tenants": {"type": "list", "elements": "str", "default": []},
-            "types": {"type": "list", "elements": "str", "default": []},
-            "archived": {"type": "str", "choices": list(ranges.ARCHIVED), "default": "include"},
-            "format": {"type": "str", "choices": ["archive", "jsonl"], "default": "archive"},
-            "documents": {"type": "bool", "default": True},
-            "extra_tables": {"type": "list", "elements": "str", "default": []},
-        },
-        supports_check_mode=True,
-    )
-    try:
-        module.exit_json(**run(module))
-    except OperationError as error:
-        module.fail_json(msg=f"Cannot export events from {module.params['login_db']}: {error}")
+    argument_spec = {
+        **arguments.COMMON_ARGUMENTS,
+        **EXPORT_ARGUMENTS,
+        "schema": {"type": "str", "default": "events"},
+        "since": {"type": "str", "default": ""},
+        "until": {"type": "str", "default": ""},
+        "tenants": {"type": "list", "elements": "str", "default": []},
+        "types": {"type": "list", "elements": "str", "default": []},
+        "archived": {"type": "str", "choices": list(ranges.ARCHIVED), "default": "include"},
+        "format": {"type": "str", "choices": ["archive", "jsonl"], "default": "archive"},
+        "documents": {"type": "bool", "default": True},
+        "extra_tables": {"type": "list", "elements": "str", "default": []},
+    }
+    run_module(run, argument_spec, {OperationError: "Cannot export events from {params[login_db]}: {error}"})
 
 
 if __name__ == "__main__":

@@ -143,6 +143,7 @@ from ansible.module_utils.basic import AnsibleModule
 from ..module_utils.errors import OperationError
 from ..module_utils.events import arguments, export, marten_import
 from ..module_utils.events.import_target import APPEND, BATCH, PRESERVE, REFUSE, SKIP, MartenImportOptions
+from ..module_utils.module_runner import run_module
 
 
 def run(module: AnsibleModule) -> dict[str, object]:
@@ -161,25 +162,19 @@ def run(module: AnsibleModule) -> dict[str, object]:
 
 def main() -> None:
     """Run the module."""
-    module = AnsibleModule(
-        argument_spec={
-            **arguments.COMMON_ARGUMENTS,
-            "schema": {"type": "str", "default": "events"},
-            "mode": {"type": "str", "choices": [PRESERVE, APPEND], "default": PRESERVE},
-            "on_conflict": {"type": "str", "choices": [REFUSE, SKIP], "default": REFUSE},
-            "rebuild_keys": {"type": "bool", "default": False, "no_log": False},
-            "documents": {"type": "bool", "default": True},
-            "accept_locks": {"type": "list", "elements": "int", "default": []},
-            "identity": {"type": "str", "default": "", "no_log": True},
-            "batch": {"type": "int", "default": BATCH},
-            "parallel": {"type": "int", "default": 2},
-        },
-        supports_check_mode=True,
-    )
-    try:
-        module.exit_json(**run(module))
-    except OperationError as error:
-        module.fail_json(msg=f"Cannot import events into {module.params['login_db']}: {error}")
+    argument_spec = {
+        **arguments.COMMON_ARGUMENTS,
+        "schema": {"type": "str", "default": "events"},
+        "mode": {"type": "str", "choices": [PRESERVE, APPEND], "default": PRESERVE},
+        "on_conflict": {"type": "str", "choices": [REFUSE, SKIP], "default": REFUSE},
+        "rebuild_keys": {"type": "bool", "default": False, "no_log": False},
+        "documents": {"type": "bool", "default": True},
+        "accept_locks": {"type": "list", "elements": "int", "default": []},
+        "identity": {"type": "str", "default": "", "no_log": True},
+        "batch": {"type": "int", "default": BATCH},
+        "parallel": {"type": "int", "default": 2},
+    }
+    run_module(run, argument_spec, {OperationError: "Cannot import events into {params[login_db]}: {error}"})
 
 
 if __name__ == "__main__":

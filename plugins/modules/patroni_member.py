@@ -104,6 +104,7 @@ from ansible.module_utils.basic import AnsibleModule
 from ..module_utils.errors import OperationError
 from ..module_utils.host.files.content import replace_file
 from ..module_utils.host.polling import poll
+from ..module_utils.module_runner import run_module
 from ..module_utils.patroni.connection import build_argument_spec, create_client
 from ..module_utils.patroni.member import (
     PatroniMemberStatus,
@@ -242,19 +243,14 @@ def apply_member_state(module: AnsibleModule) -> dict[str, Any]:
 
 def main() -> None:
     """Run the module."""
-    module = AnsibleModule(
-        argument_spec=build_argument_spec(
-            state={"type": "str", "choices": list(ACTIONS), "required": True},
-            pending={"type": "bool", "default": False},
-            tags={"type": "dict", "default": {}},
-            wait={"type": "float", "default": 60},
-        ),
-        supports_check_mode=True,
+    argument_spec = build_argument_spec(
+        state={"type": "str", "choices": list(ACTIONS), "required": True},
+        pending={"type": "bool", "default": False},
+        tags={"type": "dict", "default": {}},
+        wait={"type": "float", "default": 60},
     )
-    try:
-        module.exit_json(**apply_member_state(module))
-    except (OperationError, PatroniError, OSError) as error:
-        module.fail_json(msg=str(error))
+    failures = {OperationError: "{error}", PatroniError: "{error}", OSError: "{error}"}
+    run_module(apply_member_state, argument_spec, failures)
 
 
 if __name__ == "__main__":

@@ -219,6 +219,7 @@ from ..module_utils.errors import OperationError
 from ..module_utils.host.agents.layout import build_start_command, get_install_path
 from ..module_utils.host.files.content import create_directories, read_text
 from ..module_utils.host.polling import Deadline
+from ..module_utils.module_runner import run_module
 from ..module_utils.pgbouncer.auto_resume import CONFIG_PATH, DIRECTORY, PAUSE_MARKER, REPORT_PATH
 from ..module_utils.pgbouncer.local_console import connect_console, is_paused, list_draining_processes
 from ..module_utils.pgbouncer.pause import quote_database
@@ -393,39 +394,34 @@ def apply_pool_state(module: AnsibleModule) -> dict[str, Any]:
 
 def main() -> None:
     """Run the module."""
-    module = AnsibleModule(
-        argument_spec={
-            "state": {"type": "str", "choices": ["paused", "armed", "resumed", "reconnected"], "required": True},
-            "database": {"type": "str", "default": ""},
-            "wait": {"type": "float", "default": 30},
-            "pause_timeout": {"type": "float", "default": 5},
-            "hold": {"type": "float", "default": 15},
-            "keep_manual_pause": {"type": "bool", "default": False},
-            "renew": {"type": "bool", "default": False},
-            "arm": {"type": "float", "default": 30},
-            "resume_timeout": {"type": "float", "default": 0},
-            "follow": {
-                "type": "dict",
-                "options": {
-                    "leader": {"type": "str", "required": True},
-                    "candidate": {"type": "str", "default": ""},
-                    "members": {"type": "dict", "required": True},
-                    "ca_cert": {"type": "path", "required": True},
-                    "client_cert": {"type": "path", "required": True},
-                    "backend": {"type": "str", "default": "read_write_members"},
-                    "haproxy_socket": {"type": "path", "default": "/run/haproxy/admin.sock"},
-                },
+    argument_spec = {
+        "state": {"type": "str", "choices": ["paused", "armed", "resumed", "reconnected"], "required": True},
+        "database": {"type": "str", "default": ""},
+        "wait": {"type": "float", "default": 30},
+        "pause_timeout": {"type": "float", "default": 5},
+        "hold": {"type": "float", "default": 15},
+        "keep_manual_pause": {"type": "bool", "default": False},
+        "renew": {"type": "bool", "default": False},
+        "arm": {"type": "float", "default": 30},
+        "resume_timeout": {"type": "float", "default": 0},
+        "follow": {
+            "type": "dict",
+            "options": {
+                "leader": {"type": "str", "required": True},
+                "candidate": {"type": "str", "default": ""},
+                "members": {"type": "dict", "required": True},
+                "ca_cert": {"type": "path", "required": True},
+                "client_cert": {"type": "path", "required": True},
+                "backend": {"type": "str", "default": "read_write_members"},
+                "haproxy_socket": {"type": "path", "default": "/run/haproxy/admin.sock"},
             },
-            "socket": {"type": "path", "default": "/run/postgresql/.s.PGSQL.6432"},
-            "user": {"type": "str", "default": ""},
-            "timeout": {"type": "float", "default": 5},
         },
-        supports_check_mode=True,
-    )
-    try:
-        module.exit_json(**apply_pool_state(module))
-    except OperationError as error:
-        module.fail_json(msg=f"Cannot query PgBouncer: {error}. Check the service with systemctl status pgbouncer.")
+        "socket": {"type": "path", "default": "/run/postgresql/.s.PGSQL.6432"},
+        "user": {"type": "str", "default": ""},
+        "timeout": {"type": "float", "default": 5},
+    }
+    failures = {OperationError: "Cannot query PgBouncer: {error}. Check the service with systemctl status pgbouncer."}
+    run_module(apply_pool_state, argument_spec, failures)
 
 
 if __name__ == "__main__":

@@ -125,6 +125,7 @@ from typing import Any
 from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils.errors import OperationError
+from ..module_utils.module_runner import run_module
 from ..module_utils.pgbouncer.remote_pools import build_console_clients
 from ..module_utils.postgresql.admin_session import LOGIN_OPTIONS, connect_local
 from ..module_utils.postgresql.client import Connection, SqlError
@@ -246,23 +247,17 @@ def main() -> None:
         "ca_cert": {"type": "path", "required": True},
         "client_cert": {"type": "path", "required": True},
     }
-    module = AnsibleModule(
-        argument_spec={
-            "users": {"type": "list", "elements": "dict", "required": True, "options": user},
-            "skip_missing": {"type": "bool", "default": False},
-            **LOGIN_OPTIONS,
-            "pools": {"type": "dict", "options": pools},
-        },
-        supports_check_mode=True,
-    )
-    try:
-        module.exit_json(**update_passwords(module))
-    except SqlError as error:
-        module.fail_json(
-            msg=f"Cannot update passwords on the local PostgreSQL server: {error.reason}. Rerun the playbook."
-        )
-    except OperationError as error:
-        module.fail_json(msg=str(error))
+    argument_spec = {
+        "users": {"type": "list", "elements": "dict", "required": True, "options": user},
+        "skip_missing": {"type": "bool", "default": False},
+        **LOGIN_OPTIONS,
+        "pools": {"type": "dict", "options": pools},
+    }
+    failures = {
+        SqlError: "Cannot update passwords on the local PostgreSQL server: {error.reason}. Rerun the playbook.",
+        OperationError: "{error}",
+    }
+    run_module(update_passwords, argument_spec, failures)
 
 
 if __name__ == "__main__":

@@ -175,7 +175,7 @@ from ..module_utils.backup.valkey.backup_planning import BackupSource
 from ..module_utils.backup.valkey.backup_run import BackupRequest, BackupSession, take_backup
 from ..module_utils.errors import OperationError
 from ..module_utils.valkey import connection, slot_ranges
-from ..module_utils.valkey.module_runner import run_module
+from ..module_utils.valkey.module_runner import run_valkey_module
 from ..module_utils.valkey.node_options import parse_endpoints
 
 MEBIBYTE = 1 << 20
@@ -270,7 +270,7 @@ def run_as_backup_user(module: AnsibleModule) -> dict[str, Any]:
 
 def main() -> None:
     """Run the module."""
-    run_module(AnsibleModule(argument_spec=ARGUMENTS, supports_check_mode=True), run_as_backup_user)
+    run_valkey_module(run_as_backup_user, ARGUMENTS)
 
 
 if __name__ == "__main__":

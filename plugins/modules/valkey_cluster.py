@@ -193,7 +193,7 @@ from ansible.module_utils.basic import AnsibleModule
 from ..module_utils.valkey import cluster_planner, connection, slot_ranges
 from ..module_utils.valkey.cluster_planner import ClusterPlanner, DeclaredNode, NodeStates
 from ..module_utils.valkey.connection import ClientPool
-from ..module_utils.valkey.module_runner import run_module
+from ..module_utils.valkey.module_runner import run_valkey_module
 from ..module_utils.valkey.node_options import NODE_OPTIONS, parse_declared_node
 from ..module_utils.valkey.resharding import reconciler
 from ..module_utils.valkey.resharding.reconciler import ClusterReconciler
@@ -258,7 +258,7 @@ def run(module: AnsibleModule) -> dict[str, Any]:
 
 def main() -> None:
     """Run the module."""
-    run_module(AnsibleModule(argument_spec=ARGUMENTS, supports_check_mode=True), run)
+    run_valkey_module(run, ARGUMENTS)
 
 
 if __name__ == "__main__":

@@ -179,7 +179,7 @@ from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils.valkey import connection
 from ..module_utils.valkey.member_status import inspect_cluster
-from ..module_utils.valkey.module_runner import run_module
+from ..module_utils.valkey.module_runner import run_valkey_module
 
 
 def run(module: AnsibleModule) -> dict[str, Any]:
@@ -193,11 +193,8 @@ def run(module: AnsibleModule) -> dict[str, Any]:
 
 def main() -> None:
     """Run the module."""
-    module = AnsibleModule(
-        argument_spec={**connection.build_server_argument_spec(), **connection.build_argument_spec()},
-        supports_check_mode=True,
-    )
-    run_module(module, run)
+    argument_spec = {**connection.build_server_argument_spec(), **connection.build_argument_spec()}
+    run_valkey_module(run, argument_spec)
 
 
 if __name__ == "__main__":

@@ -128,7 +128,7 @@ from ..module_utils.host.polling import Deadline
 from ..module_utils.valkey import connection, failover, slot_ranges
 from ..module_utils.valkey.connection import ClientPool, Endpoint
 from ..module_utils.valkey.failover import FailoverPlan
-from ..module_utils.valkey.module_runner import run_module
+from ..module_utils.valkey.module_runner import run_valkey_module
 from ..module_utils.valkey.node_options import resolve_address
 from ..module_utils.valkey.topology import ClusterView, ServerInfo, parse_server_info
 
@@ -269,13 +269,8 @@ def run(module: AnsibleModule) -> dict[str, Any]:
 
 def main() -> None:
     """Run the module."""
-    module = AnsibleModule(
-        argument_spec=ARGUMENTS,
-        supports_check_mode=True,
-        mutually_exclusive=[("target", "away_from")],
-        required_one_of=[("target", "away_from")],
-    )
-    run_module(module, run)
+    alternatives = [("target", "away_from")]
+    run_valkey_module(run, ARGUMENTS, mutually_exclusive=alternatives, required_one_of=alternatives)
 
 
 if __name__ == "__main__":

@@ -117,7 +117,7 @@ from ..module_utils.errors import OperationError
 from ..module_utils.host.polling import Deadline, poll
 from ..module_utils.valkey import connection, forget
 from ..module_utils.valkey.connection import ClientPool, Endpoint, ReplyError, raise_on_error
-from ..module_utils.valkey.module_runner import run_module
+from ..module_utils.valkey.module_runner import run_valkey_module
 from ..module_utils.valkey.node_options import NODE_OPTIONS, resolve_node_endpoint
 from ..module_utils.valkey.topology import ClusterView
 
@@ -196,7 +196,7 @@ def run(module: AnsibleModule) -> dict[str, Any]:
 
 def main() -> None:
     """Run the module."""
-    run_module(AnsibleModule(argument_spec=ARGUMENTS, supports_check_mode=True), run)
+    run_valkey_module(run, ARGUMENTS)
 
 
 if __name__ == "__main__":

@@ -90,7 +90,7 @@ from ..module_utils.host.polling import Deadline
 from ..module_utils.valkey import connection, meet_planner
 from ..module_utils.valkey.connection import ClientPool, Endpoint
 from ..module_utils.valkey.convergence import ConvergenceWaiter, build_timeout_error
-from ..module_utils.valkey.module_runner import run_module
+from ..module_utils.valkey.module_runner import run_valkey_module
 from ..module_utils.valkey.node_options import NODE_OPTIONS, resolve_node_endpoint
 
 POLL_SECONDS = 0.2
@@ -169,7 +169,7 @@ def run(module: AnsibleModule) -> dict[str, Any]:
 
 def main() -> None:
     """Run the module."""
-    run_module(AnsibleModule(argument_spec=ARGUMENTS, supports_check_mode=True), run)
+    run_valkey_module(run, ARGUMENTS)
 
 
 if __name__ == "__main__":

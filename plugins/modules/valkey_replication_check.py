@@ -132,7 +132,7 @@ from typing import Any
 from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils import health
-from ..module_utils.valkey.module_runner import run_module
+from ..module_utils.valkey.module_runner import run_valkey_module
 from ..module_utils.valkey.replication_check import ARGUMENTS, check_from_module_params
 
 
@@ -152,14 +152,11 @@ def run(module: AnsibleModule) -> dict[str, Any]:
 
 def main() -> None:
     """Run the module."""
-    module = AnsibleModule(
-        argument_spec={
-            **ARGUMENTS,
-            "fail_on": {"type": "str", "choices": list(health.FAIL_ON), "default": "critical"},
-        },
-        supports_check_mode=True,
-    )
-    run_module(module, run)
+    argument_spec = {
+        **ARGUMENTS,
+        "fail_on": {"type": "str", "choices": list(health.FAIL_ON), "default": "critical"},
+    }
+    run_valkey_module(run, argument_spec)
 
 
 if __name__ == "__main__":

@@ -183,7 +183,7 @@ from ..module_utils.backup.valkey.restore_run import RestoreRequest, RestoreSess
 from ..module_utils.errors import OperationError
 from ..module_utils.host.progress import unfinished_restore
 from ..module_utils.valkey import connection
-from ..module_utils.valkey.module_runner import run_module
+from ..module_utils.valkey.module_runner import run_valkey_module
 from ..module_utils.valkey.node_options import parse_endpoints
 
 # Time to wait for another Valkey backup or restore on this host to finish.
@@ -274,7 +274,7 @@ def run_as_backup_user(module: AnsibleModule) -> dict[str, Any]:
 
 def main() -> None:
     """Run the module."""
-    run_module(AnsibleModule(argument_spec=ARGUMENTS, supports_check_mode=True), run_as_backup_user)
+    run_valkey_module(run_as_backup_user, ARGUMENTS)
 
 
 if __name__ == "__main__":

@@ -206,7 +206,7 @@ from ..module_utils.errors import OperationError
 from ..module_utils.valkey import connection, slot_ranges
 from ..module_utils.valkey.cluster_planner import NodeStates
 from ..module_utils.valkey.connection import ClientPool, Endpoint
-from ..module_utils.valkey.module_runner import run_module
+from ..module_utils.valkey.module_runner import run_valkey_module
 from ..module_utils.valkey.node_options import resolve_address
 from ..module_utils.valkey.resharding import reconciler
 from ..module_utils.valkey.resharding.reconciler import ClusterReconciler
@@ -316,13 +316,8 @@ def run(module: AnsibleModule) -> dict[str, Any]:
 
 def main() -> None:
     """Run the module."""
-    module = AnsibleModule(
-        argument_spec=ARGUMENTS,
-        supports_check_mode=True,
-        required_one_of=[REQUEST_OPTIONS],
-        mutually_exclusive=[("layout", other) for other in REQUEST_OPTIONS[1:]],
-    )
-    run_module(module, run)
+    conflicts = [("layout", other) for other in REQUEST_OPTIONS[1:]]
+    run_valkey_module(run, ARGUMENTS, required_one_of=[REQUEST_OPTIONS], mutually_exclusive=conflicts)
 
 
 if __name__ == "__main__":

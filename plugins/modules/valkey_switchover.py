@@ -95,7 +95,7 @@ from ..module_utils.errors import OperationError
 from ..module_utils.host.polling import retry
 from ..module_utils.valkey import connection
 from ..module_utils.valkey.connection import ClientPool
-from ..module_utils.valkey.module_runner import run_module
+from ..module_utils.valkey.module_runner import run_valkey_module
 from ..module_utils.valkey.node_options import parse_endpoints
 from ..module_utils.valkey.replication import SentinelGroup, select_switchover_coordinator
 from ..module_utils.valkey.sentinel import query_sentinel_group
@@ -146,7 +146,7 @@ def run(module: AnsibleModule) -> dict[str, Any]:
 
 def main() -> None:
     """Run the module."""
-    run_module(AnsibleModule(argument_spec=ARGUMENTS, supports_check_mode=True), run)
+    run_valkey_module(run, ARGUMENTS)
 
 
 if __name__ == "__main__":

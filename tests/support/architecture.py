@@ -25,7 +25,7 @@ LAYERS = {
     "features": {"events", "monitoring", "postgresql_upgrade"},
     "backup": {"backup"},
     "engines": {"etcd", "haproxy", "patroni", "pgbackrest", "pgbouncer", "postgresql", "valkey"},
-    "host primitives": {"host", "bytecode", "errors", "formatting", "health", "reserved_users"},
+    "host primitives": {"host", "bytecode", "errors", "formatting", "health", "module_runner", "reserved_users"},
 }
 # Importing one of these means that a file accesses a host, another process or a clock.
 IO_MODULES = frozenset(
