@@ -27,55 +27,34 @@
     __exempt_members: >-
       {{ groups['postgresql'] | default([]) | map('extract', hostvars) | selectattr('__release_marker.stat.exists') | map(attribute='inventory_hostname') }}
 
-- name: Plan and validate the OS upgrade
-  ansible.builtin.import_playbook: _upgrade_release/plan.yml
-
-- name: Upgrade all hosts except the PostgreSQL primary
-  ansible.builtin.import_playbook: _upgrade_release/hosts.yml
+- name: Perform a rolling OS upgrade
+  hosts: &hosts "all{{ ['standalone', 'application', '__left_out'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
+  gather_facts: false
+  strategy: ansible.builtin.linear
+  become: true
+  roles:
+    - role: holdfast.persistence.cluster
   vars:
-    __release_hosts: "{{ __release.first }}"
+    __operation: upgrade_release
+  tasks:
+    - name: Run the operation
+      ansible.builtin.import_tasks: _operation/tasks/main.yml
 
 - name: Switch over to an upgraded member
   ansible.builtin.import_playbook: switchover.yml
-  when: __release.last | default([]) | length > 0
+  when: lookup('holdfast.persistence._stage_variables', 'upgrade_release').needs_switchover | default(false)
 
-# The primary now uses the new release's collation libraries.
-- name: Rebuild the indexes whose collation has changed
-  hosts: postgresql
+- name: Upgrade the former primary and pgBackRest
+  hosts: *hosts
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
-  any_errors_fatal: true
-  tasks:
-    - name: Rebuild the indexes whose collation has changed
-      holdfast.persistence._postgresql_collations:
-        login_port: "{{ cluster_plan.ports.postgresql }}"
-
-- name: Upgrade the former primary
-  ansible.builtin.import_playbook: _upgrade_release/hosts.yml
   vars:
-    __release_hosts: "{{ __release.last }}"
-
-- name: Upgrade pgBackRest
-  hosts: postgresql:backup
-  gather_facts: false
-  strategy: ansible.builtin.linear
-  become: true
-  any_errors_fatal: true
+    __operation: upgrade_release
+    __stage: primary
   tasks:
-    - name: Release the pgBackRest package hold
-      ansible.builtin.dpkg_selections:
-        name: pgbackrest
-        selection: install
-      when: cluster_plan.archiving and not ansible_check_mode
-
-    - name: Upgrade pgBackRest on all hosts simultaneously
-      ansible.builtin.import_role:
-        name: holdfast.persistence.pgbackrest
-        tasks_from: update.yml
-      vars:
-        __pgbackrest_upgrades: true
-      when: cluster_plan.archiving
+    - name: Run the operation
+      ansible.builtin.import_tasks: _operation/tasks/main.yml
 
 - name: Apply the configuration for the new release
   ansible.builtin.import_playbook: site.yml

@@ -7,8 +7,10 @@
   become: true
   any_errors_fatal: true
   tags: [etcd]
+  roles:
+    - role: holdfast.persistence.plan
+  vars:
+    __operation: update_etcd
   tasks:
-    - name: Update the etcd members
-      ansible.builtin.import_role:
-        name: holdfast.persistence.etcd
-        tasks_from: update.yml
+    - name: Run the operation
+      ansible.builtin.import_tasks: ../_operation/tasks/main.yml

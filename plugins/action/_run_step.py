@@ -43,8 +43,11 @@ class ActionModule(ActionBase):
         step = journal.choose_next_request(options)
         for task in step.list_tasks(StepHost(host, task_vars["cluster_plan"], options)):
             require_run_lock_lease(main)
-            merged = merge_results(merged, self._run_task(task, task_vars))
+            latest = self._run_task(task, task_vars)
+            merged = merge_results(merged, latest)
             if merged.get("failed"):
+                if message := task.describe_failure(latest):
+                    merged["msg"] = message
                 return merged
         result = {key: value for key, value in merged.items() if not key.startswith(ANSIBLE_KEYS)}
         try:

@@ -18,17 +18,17 @@ description:
 options:
   _terms:
     description: Name of the operation.
-    choices: [postgresql_upgrade, release_upgrade]
+    choices: [postgresql_upgrade]
     required: true
 """
 
 from ansible.plugins.lookup import LookupBase
 
 from ..plugin_utils.ansible_adapter.variables import get_untemplated_vars
-from ..plugin_utils.operations import postgresql_upgrade, release_upgrade
+from ..plugin_utils.operations import postgresql_upgrade
 from ..plugin_utils.operations.run import PlaybookRun
 
-OPERATIONS = {"postgresql_upgrade": postgresql_upgrade, "release_upgrade": release_upgrade}
+OPERATIONS = {"postgresql_upgrade": postgresql_upgrade}
 # Variables passed to every operation, in addition to those with its own prefix.
 SHARED = ("cluster_plan", "cluster_probe", "__asked_patroni")
 

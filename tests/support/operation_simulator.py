@@ -204,7 +204,7 @@ class Simulation:
                 assert_documented(task.module, arguments, result)
             if task.until(result):
                 return result
-        raise OperationError("timed out")
+        raise OperationError(task.describe_failure(result) or "timed out")
 
 
 def create_simulation(operation: str) -> Simulation:

@@ -51,6 +51,24 @@ SENTINEL_FILES = {
     "users.acl.j2": "/etc/valkey/sentinel-users.acl",
     "sentinel.service.conf.j2": f"/etc/systemd/system/{SENTINEL_UNIT}.d/holdfast.conf",
 }
+# The findings that stop a rolling operation.
+BLOCKING_RULES = [
+    "node_unreachable",
+    "node_not_joined",
+    "node_failed",
+    "node_suspected",
+    "topology_disagreement",
+    "slots_uncovered",
+    "slots_two_owners",
+    "slots_open",
+    "primaries_too_few",
+    "replicas_missing",
+    "replica_link_down",
+    "replica_lag",
+    "primary_missing",
+    "replica_misdirected",
+    "sentinel_unhealthy",
+]
 YIELD = (
     "/usr/bin/setpriv --reuid valkey --regid valkey --init-groups --no-new-privs"
     " /usr/bin/python3 -I /usr/local/lib/holdfast/programs/valkey-yield"
@@ -160,6 +178,7 @@ def build_plan_section(cluster: Cluster, host: ClusterHost) -> Section:
         "declared_nodes": [*staying, *({**node, "state": "absent"} for node in cluster.list_valkey_nodes(leaving))],
         "lost_nodes": cluster.list_valkey_nodes(name for name in listed if name in lost),
         "surviving_nodes": [node for node in staying if node["host"] not in lost],
+        "blocking_rules": BLOCKING_RULES,
         "ports": host.valkey_ports,
         "units": [{"name": SERVICES["valkey"].unit.format(port=port), "enabled": True} for port in host.valkey_ports],
         "paths": [

@@ -72,6 +72,7 @@ class Task:
 
     The task is repeated until its result satisfies `until`. A read-only task also runs in check mode, and reports no change.
     A dry run always runs in check mode, and also reports no change.
+    If describe_failure returns text for a failed result, that text replaces the error message.
     """
 
     module: str
@@ -81,6 +82,7 @@ class Task:
     delay: float = 1
     is_read_only: bool = False
     is_dry_run: bool = False
+    describe_failure: Callable[[Values], str] = lambda _result: ""
 
 
 Tasks = Iterator[Task]

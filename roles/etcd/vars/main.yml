@@ -8,6 +8,3 @@ __etcd_drop_in: /etc/systemd/system/etcd.service.d/holdfast.conf
 __etcd_data_marker: /var/lib/holdfast/etcd-member
 __etcd_redirect_rules: /run/holdfast/etcd-detour.nft
 __etcd_redirect_unit: /run/systemd/system/holdfast-etcd-detour.service
-
-# The findings that stop a rolling operation.
-__etcd_unhealthy: [etcd_quorum, etcd_quorum_margin, etcd_member_down, etcd_members, etcd_learner, etcd_leader, etcd_alarm, etcd_lag]

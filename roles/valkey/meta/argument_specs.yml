@@ -8,8 +8,7 @@ argument_specs:
       - If O(valkey_mode=replication), the role deploys one primary with replicas and Sentinel instead.
       - TLS is required for clients, replication and the cluster bus. The C(default) user is disabled.
       - Whenever possible, changes to settings, users, passwords and certificates are applied without restarting instances or dropping connections. Other
-        changes
-        trigger a rolling restart, one shard at a time, starting with the replicas. Check mode reports the required restarts.
+        changes cause C(site.yml) to restart one shard at a time, starting with the replicas. Check mode reports the required restarts.
     author: The holdfast.persistence authors (@holdfast)
     version_added: 0.1.0
     options:

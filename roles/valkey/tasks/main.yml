@@ -35,26 +35,10 @@
   run_once: true
   when: cluster_plan.valkey.mode == 'replication' and not ansible_check_mode and cluster_plan.down.valkey | length == 0
 
-- name: Determine which instances need a restart
-  ansible.builtin.set_fact:
-    __valkey_restart_steps: >-
-      {{ __valkey_cluster.nodes | default(cluster_plan.valkey.nodes if __valkey_primary else []) | holdfast.persistence._valkey_restart_order(
-           dict(ansible_play_hosts | zip(ansible_play_hosts | map('extract', hostvars) | map(attribute='__valkey_configured.instances', default=[]))),
-           primary=__valkey_primary)
-         if cluster_plan.down.valkey | length == 0 else [] }}
-  vars:
-    __valkey_primary: "{{ __valkey_sentinel.primary | default('') }}"
-  run_once: true
-
-- name: Finish unless an instance was started or must be restarted
+- name: Finish unless an instance was started
   ansible.builtin.meta: end_role
-  when: __valkey_configured.running and __valkey_restart_steps | length == 0
+  when: __valkey_configured.running
 
-- name: Restart instances to apply pending settings
-  ansible.builtin.include_tasks: rolling_restart.yml
-  when: __valkey_restart_steps | length > 0
-
-# The timer needs a cluster. On hosts whose servers were already running, service.yml has installed it,
-# but a rolling upgrade stops it again.
+# The timer needs a cluster. On hosts whose servers were already running, service.yml has installed it.
 - name: Enable automatic rebalancing of primaries
   ansible.builtin.import_tasks: rebalance_timer.yml

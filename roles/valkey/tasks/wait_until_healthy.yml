@@ -9,6 +9,6 @@
   module_defaults:
     group/holdfast.persistence.valkey: "{{ lookup('holdfast.persistence._secret_value', cluster_plan.valkey.connection) }}"
   register: __valkey_health
-  until: __valkey_health is not failed and __valkey_health.findings | map(attribute='rule') | intersect(__valkey_unhealthy) == []
+  until: __valkey_health is not failed and __valkey_health.findings | map(attribute='rule') | intersect(cluster_plan.valkey.blocking_rules) == []
   retries: "{{ __valkey_wait_timeout }}"
   delay: 1

@@ -8,7 +8,9 @@ import signal
 from typing import Any
 
 import pytest
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations.valkey_restart import plan_restarts
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations.restart_valkey.planner import (
+    plan_restarts,
+)
 from support.servers import valkey_load
 from support.servers.run_module import fail_module, run_module
 from support.servers.valkey_servers import ValkeyServers, fetch_binaries, wait_for
@@ -158,15 +160,15 @@ def test_rolling_upgrade_from_8_1_to_9_1_on_the_same_data() -> None:
         servers.programs = fetch_binaries("9.1")
         with valkey_load.Load(servers.ports[0], KEYS) as load:
             for step in plan_restarts(nodes, {node["name"]: ["program"] for node in nodes}):
-                port = step["port"]
-                if step["hand_over"]:
+                port = step.port
+                if step.needs_failover:
                     run_module("valkey_failover", build_seed_options(servers, away_from=f"127.0.0.1:{port}"))
                 servers.processes[port].terminate()
                 servers.processes[port].wait()
                 servers.start(port)
                 servers.wait(port)
                 wait_for(lambda: not _list_problems(servers))
-                if step["hand_over"]:
+                if step.needs_failover:
                     run_module("valkey_failover", build_seed_options(servers, target=f"127.0.0.1:{port}"))
         assert load.seen["errors"] == []
         assert load.seen["wrong"] == []

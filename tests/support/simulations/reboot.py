@@ -46,10 +46,20 @@ class Hosts(Simulation):
             "stdout": ("inactive\n" if host == self.stopped_host else "active\n") * len(units),
         }
 
-    def wait_until_healthy(self, host: str, variables: Values) -> None:
+    def etcd_cluster_info(self, host: str, arguments: Values) -> Values:
         self.is_verified = True
+        return {"findings": []}
 
-    def move_valkey_primaries(self, host: str, variables: Values) -> None:
+    def valkey_replication_check(self, host: str, arguments: Values) -> Values:
+        return {"findings": []}
+
+    def pgbouncer_info(self, host: str, arguments: Values) -> None:
+        pass
+
+    def haproxy_info(self, host: str, arguments: Values) -> Values:
+        return {"backends": {"read_write_members": {"servers": [{"up": True}, {"up": False}]}}}
+
+    def valkey_failover(self, host: str, arguments: Values) -> None:
         assert not self.check_mode
 
     def service(self, host: str, arguments: Values) -> None:

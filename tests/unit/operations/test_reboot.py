@@ -58,7 +58,7 @@ def test_stopped_service_prevents_all_reboots() -> None:
 
 def test_host_that_was_promoted_is_not_rebooted() -> None:
     hosts = Hosts()
-    hosts.move_valkey_primaries = lambda _host, _variables: setattr(hosts, "leader", "db2")
+    hosts.valkey_failover = lambda _host, _arguments: setattr(hosts, "leader", "db2")
     with pytest.raises(OperationError, match="Stopped at db2 because it has become the primary"):
         hosts.run()
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The decisions of renumber.yml and update.yml."""
+"""The decisions of renumber.yml, update.yml and upgrade_release.yml."""
 
 from __future__ import annotations
 
@@ -8,7 +8,15 @@ from typing import Any
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.errors import OperationError
 from support.operation_simulator import FAILURE, Fault
-from support.simulations import renumber, restart_primary, update_balancers, update_postgresql
+from support.simulations import (
+    renumber,
+    restart_primary,
+    restart_valkey,
+    update_balancers,
+    update_etcd,
+    update_postgresql,
+    upgrade_release,
+)
 
 
 def test_primary_is_not_restarted_unless_all_pools_are_paused() -> None:
@@ -56,6 +64,56 @@ def test_host_with_the_virtual_ip_is_updated_last(holder: str, order: list[str])
     hosts.holder = holder
     hosts.run()
     assert [names[0] for step, names in hosts.list_steps() if step == "Restart keepalived"] == order
+
+
+def test_etcd_leader_is_updated_last() -> None:
+    hosts = update_etcd.Hosts()
+    hosts.run()
+    assert hosts.restarts == ["db2", "cache1", "db1"]
+
+
+def test_unhealthy_etcd_member_stops_the_update_and_is_named() -> None:
+    hosts = update_etcd.Hosts()
+    hosts.unhealthy = {"cache1": 1000}
+    with pytest.raises(OperationError, match=r"The update failed on etcd member db2 .*: cache1 is down"):
+        hosts.run()
+    assert not hosts.outdated and not hosts.restarts
+
+
+def test_valkey_restart_keeps_the_primaries_in_place() -> None:
+    hosts = restart_valkey.Hosts()
+    hosts.pending = {name: ["tcp-backlog"] for name in hosts.pending}
+    hosts.run()
+    assert hosts.primaries == restart_valkey.PLACEMENT
+    assert hosts.messages[0].endswith("db1:7001: tcp-backlog (fails over to a replica during the restart)")
+    assert not any("timer" in name for name, _hosts in hosts.list_steps())
+
+
+def test_valkey_restart_in_replication_mode_switches_over_once() -> None:
+    hosts = restart_valkey.Hosts()
+    hosts.inventory = {"valkey_mode": "replication", "valkey_instances": [{"port": 7001}]}
+    hosts.primaries, hosts.pending = {"cache1:7001": "db1:7001"}, {"db1:7001": ["program"], "cache1:7001": ["program"]}
+    hosts.run()
+    hosts.assert_complete()
+    assert hosts.primaries == {"db1:7001": "cache1:7001"}
+
+
+def test_failed_download_reverts_the_package_sources() -> None:
+    def fail(_host: str, _arguments: Any) -> None:
+        raise OperationError("no mirror")
+
+    hosts = upgrade_release.Hosts()
+    hosts.apt = fail
+    with pytest.raises(OperationError, match=r"Stopped at backup1 because .*no mirror"):
+        hosts.run()
+    assert hosts.hosts["backup1"] == upgrade_release.Host(holds_pgbackrest=True)
+
+
+def test_blocked_release_upgrade_changes_nothing() -> None:
+    hosts = upgrade_release.Hosts()
+    with pytest.raises(OperationError, match=r"Nothing was changed\. upgrade_to is 'sid'"):
+        hosts.run(upgrade_to="sid")
+    assert hosts.hosts == upgrade_release.Hosts().hosts
 
 
 def test_renumbering_shows_only_the_hosts_that_move() -> None:

@@ -37,8 +37,6 @@ EXEMPT_FILES = {
 ONE_AT_A_TIME = {
     "roles/etcd/tasks/join_member.yml": "members that were never part of the cluster, one of them a turn",
     "roles/etcd/tasks/renumber_member.yml": "a loop over the members, each of which answers at its new address before the next one's turn",
-    "roles/etcd/tasks/update_member.yml": "a loop over the members",
-    "roles/valkey/tasks/restart_instance.yml": "a loop over the instances, replicas first",
 }
 # Files that run only while a service has stopped everywhere: nobody can miss what is not there, and one member alone would never be ready.
 DOWN_ALREADY = {

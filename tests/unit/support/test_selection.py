@@ -70,7 +70,7 @@ def test_estimate_follows_the_observed_speed() -> None:
 @pytest.mark.parametrize(
     ("start", "used", "unused"),
     [
-        ("playbooks/reboot.yml", "playbooks/_common/tasks/wait_until_healthy.yml", "playbooks/_site/host.yml"),
+        ("playbooks/reboot.yml", "plugins/plugin_utils/operations/rolling_steps.py", "playbooks/_site/host.yml"),
         ("playbooks/destroy.yml", "playbooks/specs/destroy.yml", "playbooks/specs/site.yml"),
         ("playbooks/defragment_etcd.yml", "plugins/modules/etcd_defragment.py", "plugins/modules/valkey_restore.py"),
         ("playbooks/backup.yml", "plugins/module_utils/backup/runner.py", "playbooks/reboot.yml"),

@@ -6,7 +6,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations.release_upgrade import (
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations.upgrade_release.planner import (
     HostUpgradeState,
     find_upgrade_blockers,
     plan_host_order,
@@ -25,23 +25,24 @@ def changed(name: str, **fields: object) -> list[HostUpgradeState]:
     return [replace(host, **fields) if host.name == name else host for host in HOSTS]  # type: ignore[arg-type]
 
 
+def list_order(hosts: list[HostUpgradeState], target: str, leader: str) -> list[str]:
+    return [host.name for host in plan_host_order(hosts, target, leader)]
+
+
 def test_what_serves_nobody_goes_first_and_the_leader_last() -> None:
-    assert plan_host_order(HOSTS, "trixie", leader="node1") == (["backup1", "node2", "node3"], ["node1"])
+    assert list_order(HOSTS, "trixie", leader="node1") == ["backup1", "node2", "node3", "node1"]
 
 
 def test_virtual_ip_moves_to_an_upgraded_host() -> None:
-    holder = changed("node2", has_address=True)
-    assert plan_host_order(holder, "trixie", leader="node1") == (["backup1", "node3", "node2"], ["node1"])
-    assert plan_host_order(holder, "trixie", leader="node2") == (["backup1", "node1", "node3"], ["node2"])
+    holder = changed("node2", has_vip=True)
+    assert list_order(holder, "trixie", leader="node1") == ["backup1", "node3", "node2", "node1"]
+    assert list_order(holder, "trixie", leader="node2") == ["backup1", "node1", "node3", "node2"]
 
 
 def test_an_interrupted_host_goes_first_though_its_release_says_it_is_through() -> None:
-    found = changed("node3", release="trixie", begun=True, has_address=True)
-    assert plan_host_order(found, "trixie", leader="node1")[0][0] == "node3"
-    assert plan_host_order(changed("node3", release="trixie"), "trixie", leader="node1") == (
-        ["backup1", "node2"],
-        ["node1"],
-    )
+    found = changed("node3", release="trixie", is_interrupted=True, has_vip=True)
+    assert list_order(found, "trixie", leader="node1")[0] == "node3"
+    assert list_order(changed("node3", release="trixie"), "trixie", leader="node1") == ["backup1", "node2", "node1"]
 
 
 @pytest.mark.parametrize(
@@ -58,9 +59,17 @@ def test_an_interrupted_host_goes_first_though_its_release_says_it_is_through() 
             "upgrade_to is 'bookworm'. Rerun the playbook with -e upgrade_to=RELEASE, where RELEASE is one of trixie, forky",
         ),
         (HOSTS, "forky", "node1 runs Debian bookworm, but upgrading to forky requires trixie"),
-        (changed("node2", foreign=("vendor.list: bookworm-vendor",)), "trixie", "vendor.list: bookworm-vendor"),
+        (
+            changed("node2", third_party_sources=("vendor.list: bookworm-vendor",)),
+            "trixie",
+            "vendor.list: bookworm-vendor",
+        ),
         (changed("backup1", free_mib=100), "trixie", "backup1 has 100 MiB free for packages"),
-        (changed("backup1", work=("Backing up PostgreSQL",)), "trixie", "backup1 is busy (Backing up PostgreSQL)"),
+        (
+            changed("backup1", running_jobs=("Backing up PostgreSQL",)),
+            "trixie",
+            "backup1 is busy (Backing up PostgreSQL)",
+        ),
         (HOSTS[1:], "trixie", "The etcd group contains only node2, node3"),
     ],
 )
@@ -81,10 +90,10 @@ def test_nothing_is_in_the_way_of_a_sound_cluster() -> None:
 )
 def test_every_host_that_waits_goes_once(states: list[tuple[bool, bool, bool]], leading: int) -> None:
     hosts = [
-        HostUpgradeState(f"node{number}", ALL, "trixie" if through else "bookworm", begun=begun, has_address=holds)
+        HostUpgradeState(f"node{number}", ALL, "trixie" if through else "bookworm", is_interrupted=begun, has_vip=holds)
         for number, (through, begun, holds) in enumerate(states)
     ]
     leader = f"node{leading}"
-    first, last = plan_host_order(hosts, "trixie", leader)
-    assert sorted(first + last) == sorted(host.name for host in hosts if host.release != "trixie" or host.begun)
-    assert leader not in first
+    order = list_order(hosts, "trixie", leader)
+    assert sorted(order) == sorted(host.name for host in hosts if host.release != "trixie" or host.is_interrupted)
+    assert leader not in order[:-1]

@@ -15,7 +15,9 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topolo
     ServerInfo,
     parse_cluster_nodes,
 )
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations import valkey_restart
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations.restart_valkey.planner import (
+    plan_restarts,
+)
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -140,11 +142,11 @@ def test_restart_order(shards: int, replicas: int, data: st.DataObject) -> None:
         ]
     names = [node["name"] for node in nodes]
     waiting = {name: ["why"] for name in data.draw(st.lists(st.sampled_from(names), unique=True))}
-    steps = valkey_restart.plan_restarts(nodes, waiting)
-    assert sorted(step["name"] for step in steps) == sorted(waiting)
+    needs_failover = {f"{one.host}:{one.port}": one.needs_failover for one in plan_restarts(nodes, waiting)}
+    assert len(plan_restarts(nodes, waiting)) == len(waiting) and needs_failover.keys() == waiting.keys()
     shard_of = {node["name"]: node["primary"] or node["name"] for node in nodes}
-    visited = [shard_of[step["name"]] for step in steps]
+    visited = [shard_of[name] for name in needs_failover]
     assert visited == sorted(visited)
-    for first, second in pairwise(steps):
-        assert shard_of[second["name"]] != first["name"], "a primary before its replica"
-    assert all(step["hand_over"] == (bool(replicas) and step["name"] == shard_of[step["name"]]) for step in steps)
+    for first, second in pairwise(needs_failover):
+        assert shard_of[second] != first, "a primary before its replica"
+    assert needs_failover == {name: bool(replicas) and name == shard_of[name] for name in waiting}

@@ -7,7 +7,8 @@ from collections.abc import Mapping
 
 from ....module_utils.errors import OperationError
 from ...playbook_spec.host_policy import expand_host_selectors
-from ..framework import Context, OperatorMessage, Procedure, Stage, Step, StepError, Values
+from ..framework import Context, OperatorMessage, Procedure, Stage, StepError, Values
+from ..rolling_steps import move_valkey_primaries, wait_for_host_services
 from . import steps
 
 
@@ -35,7 +36,7 @@ def run(context: Context) -> Procedure:
     if not order:
         return
     _require_running_services((yield steps.query_service_states(context.hosts)))
-    yield steps.wait_until_healthy(context.hosts)
+    yield wait_for_host_services(context.hosts)
     yield steps.record_reboot_request(order)
     for name in order:
         if name != primary:
@@ -75,13 +76,11 @@ def _reboot_host(context: Context, name: str, primary: str) -> Procedure:
                 raise OperationError(f"Stopped at {name} because it has become the primary", remedy)
         yield steps.install_reboot_script([name], moves_valkey)
         if moves_valkey:
-            yield Step(
-                "Move Valkey primaries to other hosts", [name], task_file="_reboot/tasks/move_valkey_primaries.yml"
-            )
+            yield move_valkey_primaries([name])
         if name in etcd and len(etcd) > 1:
             yield steps.move_etcd_leader([name], etcd, primary)
         yield steps.reboot_host([name], name in context.list_group_hosts("balancer"))
-        yield steps.wait_until_healthy(context.hosts)
+        yield wait_for_host_services(context.hosts)
         yield steps.unsilence_alerts([name])
     except StepError as error:
         raise OperationError(f"Stopped at {name} because {error.reason}", remedy) from None

@@ -6,7 +6,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from ....module_utils.host.kernel.reboot import REQUEST
-from ..framework import Step, StepHost, Task, Tasks, step
+from ..framework import StepHost, Task, Tasks, step
+from ..rolling_steps import BOOT_TIME_COMMAND
 from ..shared_steps import build_health_wait_task, build_pool_pause_task
 
 SHOW_STATES = ["systemctl", "show", "--property=ActiveState", "--value"]
@@ -30,11 +31,6 @@ def query_service_states(host: StepHost) -> Tasks:
     # An interrupted run can leave a timer stopped, which the reboot starts again.
     if units := [unit for unit in host.plan["units"] if not unit.endswith(".timer")]:
         yield Task("ansible.builtin.command", {"argv": [*SHOW_STATES, *units]}, is_read_only=True)
-
-
-def wait_until_healthy(hosts: Sequence[str]) -> Step:
-    """Return the step in which each host waits for the services that it runs."""
-    return Step("Wait until the cluster is healthy", hosts, task_file="_common/tasks/wait_until_healthy.yml")
 
 
 @step("Record the reboot request so that an interrupted run can resume")
@@ -91,8 +87,7 @@ def reboot_host(host: StepHost, is_balancer: bool) -> Tasks:
     arguments = {
         "reboot_command": "systemd-run --quiet --collect --unit=holdfast-reboot /bin/sh /run/holdfast/reboot",
         "reboot_timeout": host.options["reboot_timeout"],
-        # Containers share the host kernel's boot ID, so it cannot be used to detect a reboot.
-        "boot_time_command": "systemctl show --property=UserspaceTimestamp --value",
+        "boot_time_command": BOOT_TIME_COMMAND,
         "test_command": " && ".join(f"systemctl is-active {unit}" for unit in host.plan["units"]) or "true",
     }
     yield Task("ansible.builtin.reboot", arguments)

@@ -6,23 +6,14 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 
-from ..framework import StepHost, Task, Tasks, Values, step
+from ..framework import StepHost, Task, Tasks, step
+from ..rolling_steps import build_systemd_task, has_primary_route
 from ..shared_steps import build_package_upgrade_task, build_pgbouncer_check_task, build_pool_state_task
 
 PROGRAMS = [{"name": f"{name}.service", "packages": [name]} for name in ("haproxy", "pgbouncer", "keepalived")]
 FIND_OUTDATED = Task("_package_status", {"programs": PROGRAMS, "upgrades": False})
 QUERY_HOST = Task("_status", {"query": "host"})
 TIMER = "holdfast-keepalived-back"
-
-
-def _build_systemd_task(name: str, state: str) -> Task:
-    return Task("ansible.builtin.systemd_service", {"name": name, "state": state})
-
-
-def _has_primary_route(result: Values) -> bool:
-    return (
-        not result.get("failed") and sum(one["up"] for one in result["backends"]["read_write_members"]["servers"]) == 1
-    )
 
 
 @step("Check for package updates and pending service restarts")
@@ -46,8 +37,8 @@ def replace_outdated_processes(host: StepHost, outdated: Collection[str]) -> Tas
     """Replace the outdated processes while their clients stay connected."""
     if "haproxy.service" in outdated:
         # A reload starts the new binary. The old process keeps serving existing sessions but stops running health checks.
-        yield _build_systemd_task("haproxy.service", "reloaded")
-    yield Task("haproxy_info", until=_has_primary_route, retries=30)
+        yield build_systemd_task("haproxy.service", "reloaded")
+    yield Task("haproxy_info", until=has_primary_route, retries=30)
     if "haproxy.service" in outdated:
         yield build_pool_state_task(host, "reconnected")
     if "pgbouncer.service" in outdated:
@@ -60,13 +51,13 @@ def stop_keepalived(_host: StepHost) -> Tasks:
     """A timer starts keepalived again if the playbook is interrupted."""
     timer = ["systemd-run", "--quiet", "--collect", "--on-active=60", f"--unit={TIMER}"]
     yield Task("ansible.builtin.command", {"argv": [*timer, "systemctl", "start", "keepalived.service"]})
-    yield _build_systemd_task("keepalived.service", "stopped")
+    yield build_systemd_task("keepalived.service", "stopped")
 
 
 @step("Restart keepalived")
 def restart_keepalived(host: StepHost, has_vip: bool) -> Tasks:
     """Wait for the virtual IP to return, if the host had it."""
-    yield _build_systemd_task("keepalived.service", "restarted")
+    yield build_systemd_task("keepalived.service", "restarted")
     if has_vip:
         yield replace(QUERY_HOST, until=lambda result: host.plan["vip"] in result["addresses"], retries=30)
 
@@ -74,8 +65,8 @@ def restart_keepalived(host: StepHost, has_vip: bool) -> Tasks:
 @step("Start keepalived on the other load balancers")
 def start_keepalived(_host: StepHost) -> Tasks:
     """The timer is no longer needed."""
-    yield _build_systemd_task("keepalived.service", "started")
-    yield _build_systemd_task(f"{TIMER}.timer", "stopped")
+    yield build_systemd_task("keepalived.service", "started")
+    yield build_systemd_task(f"{TIMER}.timer", "stopped")
 
 
 @step("Check that all services are running the new binaries")

@@ -3,10 +3,9 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
-
 from ..framework import StepHost, Task, Tasks, step
-from ..shared_steps import build_health_wait_task, build_package_upgrade_task, is_health_result_final
+from ..rolling_steps import build_patroni_wait_task, build_systemd_task
+from ..shared_steps import build_health_wait_task, build_package_upgrade_task
 
 
 @step("Check for package updates and processes that need a restart")
@@ -36,7 +35,7 @@ def restart_member(host: StepHost, restarts_patroni: bool) -> Tasks:
     """Restart PostgreSQL, with or without Patroni."""
     yield Task("_suppress_alerts", {"services": ["patroni.service"]})
     if restarts_patroni:
-        yield Task("ansible.builtin.systemd_service", {"name": "patroni.service", "state": "restarted"})
+        yield build_systemd_task("patroni.service", "restarted")
     else:
         yield Task(
             "patroni_member", {**host.plan["patroni"]["connection"], "state": "restarted", "pending": True, "wait": 120}
@@ -54,7 +53,5 @@ def diagnose_failed_restart(host: StepHost) -> Tasks:
 @step("Wait until the cluster is healthy again")
 def wait_until_healthy(host: StepHost) -> Tasks:
     """Allow the member its start timeout."""
-    retries = max(1, int(host.plan["patroni"]["start_timeout"]) // 10)
-    query = build_health_wait_task(host, 10, unit="patroni.service")
-    yield replace(query, until=is_health_result_final, retries=retries, delay=0)
+    yield build_patroni_wait_task(host)
     yield Task("_suppress_alerts", {"services": ["patroni.service"], "state": "ended"})
