@@ -10,8 +10,9 @@
 - name: Check cluster health
   ansible.builtin.import_playbook: _common/status.yml
   vars:
-    __playbook: check
+    __include: {details: true, checks: true}
     __report:
+      view: check
       format: "{{ __options.check_format }}"
       fail_on: "{{ __options.check_fail_on }}"
       certificate_days_warning: "{{ __options.check_certificate_days_warning }}"

@@ -24,6 +24,7 @@
 - name: Generate the report
   ansible.builtin.import_playbook: _common/status.yml
   vars:
-    __playbook: report
+    __include: {details: true, checks: true, trends: true, queries: "{{ __options.report_queries }}"}
     __report:
+      view: report
       file: "{{ __options.report_file }}"

@@ -9,6 +9,9 @@
 - name: Show cluster status
   ansible.builtin.import_playbook: _common/status.yml
   vars:
-    __playbook: status
+    __include:
+      details: "{{ __options.status_format == 'json' }}"
+      queries: "{{ __options.status_queries }}"
+      tuning: "{{ __options.status_tuning }}"
     __report:
       format: "{{ __options.status_format }}"

@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Shared by status.yml, check.yml and report.yml. __playbook identifies the caller, and __report contains the output options.
+# Shared by status.yml, check.yml and report.yml. __include selects the optional queries, and __report has the options of _report.
 - name: Gather the cluster status
   hosts: "all{{ ['standalone', 'application', '__left_out'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
   gather_facts: false
@@ -8,8 +8,7 @@
   become: true
   module_defaults:
     holdfast.persistence._status:
-      playbook: "{{ __playbook }}"
-      options: "{{ __options }}"
+      include: "{{ __include }}"
     holdfast.persistence._report: "{{ __report }}"
   tasks:
     - name: Query the hosts and services
@@ -23,5 +22,4 @@
 
     - name: Report the cluster status
       holdfast.persistence._report:
-        view: "{{ __playbook }}"
       run_once: true

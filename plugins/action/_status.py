@@ -28,8 +28,7 @@ class ActionModule(RemoteAction):
         result = {**super().run(tmp, task_vars), "changed": False, "answers": {}, "errors": []}
         _spec, options = self.validate_argument_spec(
             {
-                "playbook": {"type": "str", "default": "status"},
-                "options": {"type": "dict", "default": {}},
+                "include": {"type": "dict", "default": {}},
                 "retry": {"type": "bool", "default": False},
                 "query": {"type": "str"},
                 "before": {"type": "str", "choices": ACTIONS},
@@ -57,7 +56,7 @@ class ActionModule(RemoteAction):
         if options["before"]:
             selection = targets.select_precondition_queries(options["before"])
         else:
-            selection = targets.select_status_queries(options["playbook"], options["options"])
+            selection = targets.select_status_queries(options["include"])
         names = targets.select_queries_for_host(host, groups, selection, unreachable if options["retry"] else None)
         queries = task_vars["cluster_plan"]["checks"]["queries"]
         resolved = self._resolve_secrets({name: queries[name] for name in names if name in queries}, task_vars)

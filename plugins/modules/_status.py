@@ -18,12 +18,8 @@ description:
     An unreachable host does not fail the task.
   - M(holdfast.persistence._report) displays and evaluates the results.
 options:
-  playbook:
-    description: The playbook whose queries to run, which is V(status), V(check) or V(report).
-    type: str
-    default: status
-  options:
-    description: The validated variables of O(playbook).
+  include:
+    description: Whether to add the queries for V(details), V(checks), V(queries), V(tuning) and V(trends).
     type: dict
     default: {}
   retry:
@@ -73,8 +69,7 @@ def main() -> None:
     """Run the module."""
     module = AnsibleModule(
         argument_spec={
-            "playbook": {"type": "str", "default": "status"},
-            "options": {"type": "dict", "default": {}},
+            "include": {"type": "dict", "default": {}},
             "retry": {"type": "bool", "default": False},
             "query": {"type": "str"},
             "before": {"type": "str"},

@@ -85,7 +85,7 @@ def run_plays(hosts: dict, directory: Path, environment: dict[str, str]) -> str:
         cluster_plan: "{{{{ cluster_plan | combine(
           {{'platform': {{}}, 'checks': cluster_plan.checks | combine({{'queries': loopback_queries}})}}) }}}}"
 - import_playbook: {ROOT}/playbooks/_common/status.yml
-  vars: {{__playbook: check, __report: {{fail_on: none}}}}
+  vars: {{__include: {{details: true, checks: true}}, __report: {{view: check, fail_on: none}}}}
 - {{import_playbook: {ROOT}/playbooks/_common/preconditions.yml, vars: {{__action: reconfigure}}}}
 - {{hosts: all, tasks: [debug: {{msg: Repair started}}]}}
 - {{import_playbook: {ROOT}/playbooks/_common/preconditions.yml, vars: {{__action: restart}}}}

@@ -8,7 +8,7 @@ from typing import Any
 
 from ...haproxy.stats import list_up_servers
 from ...postgresql.replication_state import normalize_synchronous_mode
-from .targets import CHECK_QUERIES, OPTIONAL_QUERIES, STATUS_QUERIES
+from .targets import ALL_QUERIES
 
 ENGINES = ("patroni", "etcd", "valkey")
 FRONTENDS = ("read_write", "read_only", "synchronous")
@@ -29,7 +29,7 @@ def group_results_by_query(
     `results` has one status module result per host, empty if the host was not queried. `retries` has the retry results.
     """
     hosts = [{**one.get("answers", {}), **two.get("answers", {})} for one, two in zip(results, retries, strict=True)]
-    found = {name: [host.get(name, {}) for host in hosts] for name in STATUS_QUERIES + CHECK_QUERIES + OPTIONAL_QUERIES}
+    found = {name: [host.get(name, {}) for host in hosts] for name in ALL_QUERIES}
     # Report connection errors only under the host query.
     unreachable = [{"errors": result["errors"]} if result.get("errors") else {} for result in results]
     found["host"] = [answer or error for answer, error in zip(found["host"], unreachable, strict=True)]

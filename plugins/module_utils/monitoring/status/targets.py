@@ -12,9 +12,16 @@ from ...patroni.preconditions import list_blocking_rule_ids
 # Maps the name of each selected query to the options that override those in `cluster_plan`.
 QuerySelection = dict[str, dict[str, Any]]
 
-STATUS_QUERIES = ("host", "served", "haproxy", "pgbouncer", "backup", "patroni", "routes", "etcd", "valkey")
-CHECK_QUERIES = ("programs", "destinations", "clients", "member", "requirements", "replication", "shards")
-OPTIONAL_QUERIES = ("queries", "tuning", "trends")
+STATUS_QUERIES = ("host", "haproxy", "pgbouncer", "backup", "patroni", "routes", "etcd", "valkey")
+OPTIONAL_QUERIES = {
+    # The served certificates and the sources of restarts, which the status tables do not show.
+    "details": ("served",),
+    "checks": ("programs", "destinations", "clients", "member", "requirements", "replication", "shards"),
+    "queries": ("queries",),
+    "tuning": ("tuning",),
+    "trends": ("trends",),
+}
+ALL_QUERIES = (*STATUS_QUERIES, *(name for names in OPTIONAL_QUERIES.values() for name in names))
 # Cluster-wide queries run on one host of a group. All others run on every host.
 GROUPS = {
     "patroni": "postgresql",
@@ -39,20 +46,11 @@ PRECONDITION_QUERIES = {
 LONG_TRANSACTION_SECONDS = 60
 
 
-def select_status_queries(playbook: str, options: Mapping[str, Any]) -> QuerySelection:
-    """Return the queries of `status`, `check` or `report`, given the variables of the playbook."""
-    selection: QuerySelection = {name: {} for name in STATUS_QUERIES + (() if playbook == "status" else CHECK_QUERIES)}
-    if playbook == "status" and options.get("status_format") != "json":
-        # The tables show neither the served certificates nor the sources of restarts.
-        selection["host"] = {"held": False}
-        del selection["served"]
-    if options.get("status_queries") or options.get("report_queries"):
-        selection["queries"] = {}
-    if options.get("status_tuning"):
-        selection["tuning"] = {}
-    if playbook == "report":
-        selection["trends"] = {}
-    return selection
+def select_status_queries(include: Mapping[str, bool]) -> QuerySelection:
+    """Return the status queries, and those of each entry of OPTIONAL_QUERIES that is true in `include`."""
+    optional = (name for part, is_included in include.items() if is_included for name in OPTIONAL_QUERIES[part])
+    selection: QuerySelection = {name: {} for name in (*STATUS_QUERIES, *optional)}
+    return selection if include.get("details") else {**selection, "host": {"held": False}}
 
 
 def select_precondition_queries(action: str) -> QuerySelection:
