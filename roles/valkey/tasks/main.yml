@@ -29,9 +29,16 @@
   when: cluster_plan.valkey.mode == 'cluster' and (not ansible_check_mode or __valkey_configured.running) and cluster_plan.down.valkey | length == 0
 
 - name: Wait until the replicas and Sentinels are healthy
-  ansible.builtin.import_tasks: wait_until_healthy.yml
-  vars:
-    __valkey_wait_timeout: 120
+  holdfast.persistence.valkey_replication_check:
+    nodes: "{{ cluster_plan.valkey.nodes }}"
+    replicas: "{{ cluster_plan.valkey.replicas }}"
+    fail_on: none
+  module_defaults:
+    group/holdfast.persistence.valkey: "{{ lookup('holdfast.persistence._secret_value', cluster_plan.valkey.connection) }}"
+  register: __valkey_health
+  until: __valkey_health is not failed and __valkey_health.findings | map(attribute='rule') | intersect(cluster_plan.valkey.blocking_rules) == []
+  retries: 120
+  delay: 1
   run_once: true
   when: cluster_plan.valkey.mode == 'replication' and not ansible_check_mode and cluster_plan.down.valkey | length == 0
 

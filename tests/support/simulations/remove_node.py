@@ -80,7 +80,10 @@ class Hosts(Simulation):
             self.assert_safe("")
             self.allow_interruption()
 
-    def move_valkey_primary(self, host: str, variables: Values) -> None:
+    def valkey_replication_check(self, host: str, arguments: Values) -> Values:
+        return {"findings": []}
+
+    def valkey_switchover(self, host: str, arguments: Values) -> None:
         assert not self.check_mode
         self.has_valkey_primary = False
 

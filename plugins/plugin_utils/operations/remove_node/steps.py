@@ -8,6 +8,7 @@ from collections.abc import Sequence
 
 from ...urls import format_url
 from ..framework import Step, StepHost, Task, Tasks, Values, step
+from ..rolling_steps import build_valkey_switchover_task, build_valkey_wait_task
 
 
 def is_member_listed(cluster: Values, name: str) -> bool:
@@ -68,9 +69,11 @@ def forget_failed_valkey_nodes(host: StepHost) -> Tasks:
     yield Task("valkey_forget", {**valkey["connection"], **nodes})
 
 
-def move_valkey_primary(hosts: Sequence[str]) -> Step:
-    """Return the step that moves the primary of replication mode to another host."""
-    return Step("Switch Valkey over to another host", hosts, task_file="_remove_node/tasks/move_valkey_primary.yml")
+@step("Switch Valkey over to another host")
+def move_valkey_primary(host: StepHost) -> Tasks:
+    """Move the primary of replication mode, then check the remaining servers."""
+    yield build_valkey_switchover_task(host)
+    yield build_valkey_wait_task(host, 60)
 
 
 def remove_roles(hosts: Sequence[str], *roles: str) -> Step:
