@@ -38,7 +38,7 @@ class ValidationPolicy:
 class PlaybookSpec:
     """A playbook specification, loaded from playbooks/specs/.
 
-    An option without a default may be omitted. In each entry of required_groups, at least one group must have hosts. For a
+    An option may be omitted unless it is `required`. In each entry of required_groups, at least one group must have hosts. For a
     single-host playbook, target contains the `option` that selects the host, the `tags` that apply to each group, and
     optionally the `dead_option` that declares the host lost.
     variants overrides `needs` and `hosts` when an `option` has a particular `value`.

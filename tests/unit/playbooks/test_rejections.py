@@ -19,6 +19,7 @@ DOWN = {"cluster_hosts_down": ["node3"]}
 @pytest.mark.parametrize(
     ("playbook", "options", "message"),
     [
+        ("reconnect_pools", {}, "reconnect_pools_database is required. Set it to the name of the PostgreSQL database."),
         ("remove_node", {}, "remove_node_host is ''"),
         ("remove_node", {"remove_node_host": "node9"}, "remove_node_host is 'node9'"),
         ("rotate_certificates", {"rotate_certificates_ca": "start"}, "one of (empty), begin, switch, finish"),
