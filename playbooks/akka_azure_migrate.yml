@@ -18,12 +18,6 @@
   strategy: ansible.builtin.linear
   become: true
   tasks:
-    - name: Check that the journal database is specified
-      ansible.builtin.assert:
-        that: __options.akka_azure_migrate_database | length > 0
-        fail_msg: akka_azure_migrate_database is required. Set it to the name of the journal database.
-        quiet: true
-
     - name: Query the existing journal in PostgreSQL
       holdfast.persistence._backup_command:
         arguments: [events-known]

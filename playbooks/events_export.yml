@@ -15,18 +15,6 @@
   strategy: ansible.builtin.linear
   become: true
   tasks:
-    - name: Check that the event store database is specified
-      ansible.builtin.assert:
-        that: __options.events_export_database | length > 0
-        fail_msg: events_export_database is required. Set it to the name of the event store database. Nothing was written.
-        quiet: true
-
-    - name: Check that an archive name is specified
-      ansible.builtin.assert:
-        that: __options.events_export_archive | length > 0
-        fail_msg: events_export_archive is required. Set it to the archive name. Nothing was written.
-        quiet: true
-
     - name: Set up archive encryption
       ansible.builtin.include_tasks: _common/tasks/prepare_encryption.yml
       when: __options.events_export_recipients | length > 0

@@ -11,24 +11,12 @@
 - name: Acquire the run lock
   ansible.builtin.import_playbook: _common/lock.yml
 
-- name: Validate the import options
+- name: Prepare to decrypt the archive
   hosts: backup[0]
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
   tasks:
-    - name: Check that an archive name is specified
-      ansible.builtin.assert:
-        that: __options.events_import_archive | length > 0
-        fail_msg: events_import_archive is required. Set it to the archive name. Nothing was written.
-        quiet: true
-
-    - name: Check that the event store database is specified
-      ansible.builtin.assert:
-        that: __options.events_import_database | length > 0
-        fail_msg: events_import_database is required. Set it to the name of the event store database. Nothing was written.
-        quiet: true
-
     - name: Set up archive encryption
       ansible.builtin.include_tasks: _common/tasks/prepare_encryption.yml
       vars:

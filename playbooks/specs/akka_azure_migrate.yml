@@ -11,7 +11,7 @@ argument_specs:
       akka_azure_migrate_database:
         description: Name of the journal database.
         type: str
-        default: ""
+        required: true
       akka_azure_migrate_connection_string:
         description: >-
           Storage account connection string. Defaults to the C(AZURE_STORAGE_CONNECTION_STRING) environment variable on the controller. Use the environment

@@ -11,11 +11,11 @@ argument_specs:
       akka_export_database:
         description: Name of the journal database.
         type: str
-        default: ""
+        required: true
       akka_export_archive:
         description: Archive name. May contain lowercase letters, digits, hyphens and underscores.
         type: str
-        default: ""
+        required: true
       akka_export_mapping:
         description: Table mapping used by the application.
         type: str

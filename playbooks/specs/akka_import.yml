@@ -10,11 +10,11 @@ argument_specs:
       akka_import_archive:
         description: Archive name or catalog label. If several archives have the same name, the latest is used.
         type: str
-        default: ""
+        required: true
       akka_import_database:
         description: Name of the journal database.
         type: str
-        default: ""
+        required: true
       akka_import_mapping:
         description: Table mapping used by the application.
         type: str

@@ -11,7 +11,7 @@ argument_specs:
       events_export_database:
         description: Name of the event store database.
         type: str
-        default: ""
+        required: true
       events_export_schema:
         description: Schema containing the mt_events table.
         type: str
@@ -19,7 +19,7 @@ argument_specs:
       events_export_archive:
         description: Archive name. May contain lowercase letters, digits, hyphens and underscores.
         type: str
-        default: ""
+        required: true
       events_export_since:
         description: Start of the time range to export (inclusive), as a timestamp with a UTC offset. By default, there is no lower bound.
         type: str

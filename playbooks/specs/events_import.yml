@@ -10,11 +10,11 @@ argument_specs:
       events_import_archive:
         description: Archive name or catalog label. If several archives have the same name, the latest is used.
         type: str
-        default: ""
+        required: true
       events_import_database:
         description: Name of the event store database.
         type: str
-        default: ""
+        required: true
       events_import_schema:
         description: Schema containing the mt_events table.
         type: str

@@ -20,6 +20,8 @@ DOWN = {"cluster_hosts_down": ["node3"]}
     ("playbook", "options", "message"),
     [
         ("reconnect_pools", {}, "reconnect_pools_database is required. Set it to the name of the PostgreSQL database."),
+        ("events_export", {"events_export_archive": ""}, "archive is required. Set it to the archive name."),
+        ("akka_import", {"akka_import_archive": "actors"}, "Set it to the name of the journal database."),
         ("remove_node", {}, "remove_node_host is ''"),
         ("remove_node", {"remove_node_host": "node9"}, "remove_node_host is 'node9'"),
         ("rotate_certificates", {"rotate_certificates_ca": "start"}, "one of (empty), begin, switch, finish"),
