@@ -75,41 +75,20 @@
       changed_when: false
       when: not ansible_check_mode
 
-- name: Create the temporary restore user
-  ansible.builtin.import_playbook: _common/restorer.yml
-  vars:
-    __restorer: present
-  when: not ansible_check_mode
-
 - name: Write the journal to PostgreSQL
-  hosts: backup[0]
-  gather_facts: false
-  strategy: ansible.builtin.linear
-  become: true
-  tasks:
-    - name: Import and verify the archive
-      ansible.builtin.import_tasks: _common/tasks/run_backup_program.yml
-      vars:
-        __program_command: events-import
-        __program_request:
-          kind: akka
-          directory: "{{ cluster_plan.backup.dir }}/azure"
-          archive: "{{ __azure_read.label }}"
-          database: "{{ __options.akka_azure_migrate_database }}"
-          mapping: "{{ __options.akka_azure_migrate_mapping }}"
-          schema: "{{ __options.akka_azure_migrate_schema }}"
-          snapshot_schema: "{{ __options.akka_azure_migrate_snapshot_schema }}"
-          offsets: "{{ __options.akka_azure_migrate_offsets }}"
-      when: not ansible_check_mode
-
-- name: Drop the temporary restore user
-  ansible.builtin.import_playbook: _common/restorer.yml
+  ansible.builtin.import_playbook: _common/run_as_restorer.yml
   vars:
-    __restorer: absent
+    __program_command: events-import
+    __program_request:
+      kind: akka
+      directory: "{{ cluster_plan.backup.dir }}/azure"
+      archive: "{{ __azure_read.label }}"
+      database: "{{ __options.akka_azure_migrate_database }}"
+      mapping: "{{ __options.akka_azure_migrate_mapping }}"
+      schema: "{{ __options.akka_azure_migrate_schema }}"
+      snapshot_schema: "{{ __options.akka_azure_migrate_snapshot_schema }}"
+      offsets: "{{ __options.akka_azure_migrate_offsets }}"
   when: not ansible_check_mode
-
-- name: Check the holdfast-backup result
-  ansible.builtin.import_playbook: _common/backup_result.yml
 
 - name: Delete the archive
   hosts: backup[0]

@@ -23,37 +23,18 @@
         __encryption_identity: akka_import_identity
       when: __options.akka_import_identity | length > 0
 
-- name: Create the temporary restore user
-  ansible.builtin.import_playbook: _common/restorer.yml
-  vars:
-    __restorer: present
-
 - name: Import an Akka.NET journal
-  hosts: backup[0]
-  gather_facts: false
-  strategy: ansible.builtin.linear
-  become: true
-  tasks:
-    - name: Import the archive
-      ansible.builtin.import_tasks: _common/tasks/run_backup_program.yml
-      vars:
-        __program_command: events-import
-        __program_request:
-          kind: akka
-          archive: "{{ __options.akka_import_archive }}"
-          database: "{{ __options.akka_import_database }}"
-          mapping: "{{ __options.akka_import_mapping }}"
-          schema: "{{ __options.akka_import_schema }}"
-          snapshot_schema: "{{ __options.akka_import_snapshot_schema }}"
-          ordering: "{{ __options.akka_import_ordering }}"
-          identity: "{{ lookup('ansible.builtin.unvault', __options.akka_import_identity | expanduser | realpath)
-            if __options.akka_import_identity else '' }}"
-          on_conflict: "{{ __options.akka_import_on_conflict }}"
-
-- name: Drop the temporary restore user
-  ansible.builtin.import_playbook: _common/restorer.yml
+  ansible.builtin.import_playbook: _common/run_as_restorer.yml
   vars:
-    __restorer: absent
-
-- name: Check the holdfast-backup result
-  ansible.builtin.import_playbook: _common/backup_result.yml
+    __program_command: events-import
+    __program_request:
+      kind: akka
+      archive: "{{ __options.akka_import_archive }}"
+      database: "{{ __options.akka_import_database }}"
+      mapping: "{{ __options.akka_import_mapping }}"
+      schema: "{{ __options.akka_import_schema }}"
+      snapshot_schema: "{{ __options.akka_import_snapshot_schema }}"
+      ordering: "{{ __options.akka_import_ordering }}"
+      identity: "{{ lookup('ansible.builtin.unvault', __options.akka_import_identity | expanduser | realpath)
+        if __options.akka_import_identity else '' }}"
+      on_conflict: "{{ __options.akka_import_on_conflict }}"

@@ -23,38 +23,19 @@
         __encryption_identity: events_import_identity
       when: __options.events_import_identity | length > 0
 
-- name: Create the temporary restore user
-  ansible.builtin.import_playbook: _common/restorer.yml
-  vars:
-    __restorer: present
-
 - name: Import events
-  hosts: backup[0]
-  gather_facts: false
-  strategy: ansible.builtin.linear
-  become: true
-  tasks:
-    - name: Import the archive
-      ansible.builtin.import_tasks: _common/tasks/run_backup_program.yml
-      vars:
-        __program_command: events-import
-        __program_request:
-          kind: marten
-          archive: "{{ __options.events_import_archive }}"
-          database: "{{ __options.events_import_database }}"
-          schema: "{{ __options.events_import_schema }}"
-          mode: "{{ __options.events_import_mode }}"
-          identity: "{{ lookup('ansible.builtin.unvault', __options.events_import_identity | expanduser | realpath)
-            if __options.events_import_identity else '' }}"
-          on_conflict: "{{ __options.events_import_on_conflict }}"
-          rebuild_keys: "{{ __options.events_import_rebuild_keys }}"
-          documents: "{{ __options.events_import_documents }}"
-          accept_locks: "{{ __options.events_import_accept_locks }}"
-
-- name: Drop the temporary restore user
-  ansible.builtin.import_playbook: _common/restorer.yml
+  ansible.builtin.import_playbook: _common/run_as_restorer.yml
   vars:
-    __restorer: absent
-
-- name: Check the holdfast-backup result
-  ansible.builtin.import_playbook: _common/backup_result.yml
+    __program_command: events-import
+    __program_request:
+      kind: marten
+      archive: "{{ __options.events_import_archive }}"
+      database: "{{ __options.events_import_database }}"
+      schema: "{{ __options.events_import_schema }}"
+      mode: "{{ __options.events_import_mode }}"
+      identity: "{{ lookup('ansible.builtin.unvault', __options.events_import_identity | expanduser | realpath)
+        if __options.events_import_identity else '' }}"
+      on_conflict: "{{ __options.events_import_on_conflict }}"
+      rebuild_keys: "{{ __options.events_import_rebuild_keys }}"
+      documents: "{{ __options.events_import_documents }}"
+      accept_locks: "{{ __options.events_import_accept_locks }}"

@@ -11,17 +11,10 @@
 - name: Acquire the run lock
   ansible.builtin.import_playbook: _common/lock.yml
 
-- name: Create the temporary restore user
-  ansible.builtin.import_playbook: _common/restorer.yml
-  vars:
-    __restorer: present
-
 - name: Run the logical restore
-  hosts: backup[0]
-  gather_facts: false
-  strategy: ansible.builtin.linear
-  become: true
+  ansible.builtin.import_playbook: _common/run_as_restorer.yml
   vars:
+    __program_command: restore
     __program_request: "{{ __restore_request | combine(__restore_users if __options.restore_kind == 'globals' else {}) }}"
     __restore_request:
       source: "{{ __options.restore_source }}"
@@ -43,16 +36,3 @@
         {{ lookup('holdfast.persistence._secret_value', cluster_plan.patroni.declared_passwords)
            if __options.restore_kind == 'globals' else {} }}
       absent_users: "{{ cluster_plan.patroni.absent_users }}"
-  tasks:
-    - name: Run the logical restore
-      ansible.builtin.import_tasks: _common/tasks/run_backup_program.yml
-      vars:
-        __program_command: restore
-
-- name: Drop the temporary restore user
-  ansible.builtin.import_playbook: _common/restorer.yml
-  vars:
-    __restorer: absent
-
-- name: Check the holdfast-backup result
-  ansible.builtin.import_playbook: _common/backup_result.yml

@@ -7,13 +7,6 @@
   strategy: ansible.builtin.linear
   become: true
   tasks:
-    - name: Check that a backup host is configured
-      ansible.builtin.assert:
-        that: groups['backup'] | default([]) | length > 0
-        fail_msg: Nothing was changed. Dumps and archives require a backup host. Add one to the backup group.
-        quiet: true
-      run_once: true
-
     # Look up the leader again before dropping the user, because a failover may have occurred.
     - name: Find the Patroni leader
       ansible.builtin.import_tasks: tasks/find_leader.yml

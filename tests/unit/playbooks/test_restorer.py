@@ -12,13 +12,8 @@ from pathlib import Path
 import pytest
 import yaml
 
-from .play_files import IMPORT_PLAYBOOK, PLAYBOOKS, ROOT, list_playbook_files, load_entries
+from .play_files import PLAYBOOKS, ROOT, list_playbook_files, load_entries
 
-OPENING = [
-    path
-    for path in list_playbook_files()
-    if any(play.get(IMPORT_PLAYBOOK) == "_common/restorer.yml" for play in load_entries(path))
-]
 LOCAL = {"ansible_connection": "local", "ansible_python_interpreter": sys.executable}
 DOWN = {"ansible_host": "127.0.0.1", "ansible_port": 1}
 
@@ -72,14 +67,10 @@ def test_successful_import_removes_the_user_and_shows_the_result(tmp_path: Path)
     assert "inserted: 86" in reported
 
 
-@pytest.mark.parametrize("path", OPENING, ids=lambda path: path.name)
-def test_only_the_backup_program_runs_while_the_user_exists(path: Path) -> None:
-    """Any other task that fails there would end the playbook before the user is removed."""
-    entries = load_entries(path)
-    first = [entry.get("vars", {}).get("__restorer") for entry in entries].index("present")
-    work, closing, verdict = entries[first + 1 : first + 4]
-    assert [task.get("ansible.builtin.import_tasks") for task in work["tasks"]] == [
-        "_common/tasks/run_backup_program.yml"
-    ]
-    assert closing["vars"] == {"__restorer": "absent"}
-    assert verdict[IMPORT_PLAYBOOK] == "_common/backup_result.yml"
+def test_only_the_backup_program_runs_while_the_user_exists() -> None:
+    """A task that fails there without a rescue would end the playbook before the user is removed."""
+    (path,) = (path for path in list_playbook_files() if "__restorer: present" in path.read_text())
+    opening, work, closing, verdict = load_entries(path)
+    assert [opening["vars"], closing["vars"]] == [{"__restorer": "present"}, {"__restorer": "absent"}]
+    assert [set(task) for task in work["tasks"]] == [{"name", "block", "rescue"}]
+    assert [task["when"] for task in verdict["tasks"]] == ["__program_failure is defined"]
