@@ -1,7 +1,10 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-- name: refresh | Gather facts
-  ansible.builtin.import_tasks: facts.yml
+- name: refresh | Inspect the host
+  holdfast.persistence._host_probe:
+  register: cluster_probe
+  run_once: false
+  tags: [always]
 
 - name: refresh | Resolve the inventory
   ansible.builtin.import_tasks: resolve.yml
