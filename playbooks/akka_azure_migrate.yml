@@ -1,9 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Migrates Akka.Persistence.Azure events and snapshots into tables created by the application. The controller reads from Azure using
-# AZURE_STORAGE_CONNECTION_STRING, and the backup host writes to PostgreSQL.
-# Run it while the actors are running, then once more after stopping them. Use --check for a dry run.
-# Requires `-e akka_azure_migrate_database=DB`. The mapping, table and container must match the plugin settings; see specs/akka_azure_migrate.yml.
+# Migrates Akka.Persistence.Azure events and snapshots. The controller reads from Azure, and the backup host writes to PostgreSQL.
+# The mapping, table and container must match the plugin settings; see specs/akka_azure_migrate.yml.
 - name: Validate playbook variables
   ansible.builtin.import_playbook: _common/validate.yml
   vars:

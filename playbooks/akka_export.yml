@@ -1,8 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Exports an Akka.NET journal, including tags, metadata and snapshots, to an archive stored with the other backups.
-# Example: `-e akka_export_database=orderdb -e akka_export_archive=NAME`. Use --check for a dry run.
-# Add `-e '{"akka_export_recipients": [age1...]}'` to encrypt the archive. See specs/akka_export.yml for all options.
+# Exports an Akka.NET journal to an archive stored with the other backups; see specs/akka_export.yml.
 - name: Validate playbook variables
   ansible.builtin.import_playbook: _common/validate.yml
   vars:

@@ -1,8 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Imports a journal archive into tables created by the application. The actors must be stopped during the import.
-# Example: `-e akka_import_archive=NAME -e akka_import_database=DB`. Use --check for a dry run.
-# Add `-e akka_import_identity=FILE` for an encrypted archive. See specs/akka_import.yml for all options.
+# Imports a journal archive into tables created by the application; see specs/akka_import.yml.
 - name: Validate playbook variables
   ansible.builtin.import_playbook: _common/validate.yml
   vars:

@@ -1,7 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Backs up PostgreSQL and Valkey as one backup set with a single catalog ID. backup_type selects a full (default), diff or incr PostgreSQL backup.
-# Use `-e backup_engines=postgresql,logical,valkey` to select engines and `-e backup_upload=true` to also upload the set off site.
+# Backs up PostgreSQL and Valkey as one backup set; see specs/backup.yml.
 - name: Validate playbook variables
   ansible.builtin.import_playbook: _common/validate.yml
   vars:

@@ -1,8 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Destroys the cluster and its data: `-e confirm_destroy=<cluster_name>`.
-# Backups, packages, and the secrets and CA on the controller are kept unless destroy_repositories, destroy_packages or destroy_secrets is true. Backups in
-# object stores are never deleted.
+# Destroys the cluster and its data; see specs/destroy.yml.
 - name: Validate playbook variables
   ansible.builtin.import_playbook: _common/validate.yml
   vars:

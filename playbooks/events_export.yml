@@ -1,9 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Exports a Marten event store, or a time range of its events, to an archive stored with the other backups. An existing archive with the same name is left
-# unchanged.
-# Example: `-e events_export_database=orderdb -e events_export_schema=events -e events_export_archive=NAME`. Use --check for a dry run.
-# Add `-e '{"events_export_recipients": [age1...]}'` to encrypt the archive. See specs/events_export.yml for all options.
+# Exports a Marten event store to an archive stored with the other backups; see specs/events_export.yml.
 - name: Validate playbook variables
   ansible.builtin.import_playbook: _common/validate.yml
   vars:

@@ -1,8 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Imports an event archive into a store whose tables were created by the application.
-# Example: `-e events_import_archive=NAME -e events_import_database=DB -e events_import_schema=S`. Use --check for a dry run.
-# Add `-e events_import_identity=FILE` for an encrypted archive. See specs/events_import.yml for all options.
+# Imports an event archive into a store whose tables were created by the application; see specs/events_import.yml.
 - name: Validate playbook variables
   ansible.builtin.import_playbook: _common/validate.yml
   vars:

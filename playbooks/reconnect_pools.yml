@@ -1,7 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Recycles PgBouncer server connections after a schema migration, one balancer at a time and without client errors.
-# Example: `-e reconnect_pools_database=orderdb`. Add `-e reconnect_pools_timeout=60` to wait longer for active transactions.
+# Recycles PgBouncer server connections after a schema migration; see specs/reconnect_pools.yml.
 - name: Validate playbook variables
   ansible.builtin.import_playbook: _common/validate.yml
   vars:

@@ -1,7 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Removes a host from the cluster: `-e remove_node_host=NAME`. Add `-e remove_node_dead=true` if the host has failed permanently. Use --tags with etcd,
-# patroni, balancer or valkey to remove a single component. Afterward, remove the host from the inventory or from that group.
+# Removes a host, or one of its components, from the cluster; see specs/remove_node.yml.
 - name: Validate playbook variables
   ansible.builtin.import_playbook: _common/validate.yml
   vars:

@@ -1,8 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Restores a database, individual tables or the roles from a dump or physical backup while the cluster stays online.
-# Example: `-e restore_database=orders -e restore_into=orders_yesterday`. Use --check for a dry run.
-# For PITR, add `-e restore_source=physical -e restore_type=time -e restore_target=TIME`. See specs/restore_logical.yml for all options.
+# Restores a database, individual tables or the roles while the cluster stays online; see specs/restore_logical.yml.
 - name: Validate playbook variables
   ansible.builtin.import_playbook: _common/validate.yml
   vars:

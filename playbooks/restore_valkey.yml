@@ -1,8 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Restores Valkey from the backup host, regardless of the current shard count: `-e confirm_restore=<cluster_name>`. restore_label selects the backup
-# (default: the latest valid one), and restore_existing (refuse, replace or flush) controls how existing keys are handled.
-# Use --check for a dry run and `-e restore_action=rollback` to roll back. After an interruption, add `-e restore_unfinished=resume`.
+# Restores Valkey from the backup host; see specs/restore_valkey.yml.
 - name: Validate playbook variables
   ansible.builtin.import_playbook: _common/validate.yml
   vars:

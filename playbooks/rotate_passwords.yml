@@ -1,7 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Rotates the generated passwords without dropping connections. Old and new passwords are both valid until you run with `-e rotate_passwords_finish=true`,
-# once all applications are updated. Rerun the playbook to resume after an interruption.
+# Rotates the generated passwords without dropping connections; see specs/rotate_passwords.yml.
 - name: Validate playbook variables
   ansible.builtin.import_playbook: _common/validate.yml
   vars:

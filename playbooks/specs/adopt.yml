@@ -21,6 +21,5 @@ argument_specs:
         type: list
         elements: str
         default: []
-# Imported playbooks, whose variables are also accepted.
 includes: [site]
 hosts: {uses: [all], requires: [all]}

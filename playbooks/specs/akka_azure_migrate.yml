@@ -60,6 +60,5 @@ argument_specs:
         description: Staging directory on the controller. Defaults to C(azure) in C(cluster_secrets_dir).
         type: str
         default: ""
-# Required inventory groups. At least one group in each list must contain a host.
 needs: [[backup], [postgresql]]
 hosts: {uses: [first backup host, postgresql], requires: [first backup host]}

@@ -42,6 +42,5 @@ argument_specs:
         description: Path on the controller to the age private key used to decrypt the archive.
         type: str
         default: ""
-# Required inventory groups. At least one group in each list must contain a host.
 needs: [[backup], [postgresql]]
 hosts: {uses: [first backup host, postgresql], requires: [first backup host]}

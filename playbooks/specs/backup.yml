@@ -27,6 +27,5 @@ argument_specs:
           checksum errors. Set this option to the cluster name to allow them to expire.
         type: str
         default: ""
-# Required inventory groups. At least one group in each list must contain a host.
 needs: [[backup, postgresql]]
 hosts: {uses: [backup, postgresql], requires: [first backup host], limit: any}

@@ -24,5 +24,4 @@ argument_specs:
         description: Report a critical finding if a certificate expires within this number of days.
         type: int
         default: 7
-# Required inventory groups. At least one group in each list must contain a host.
 needs: [[etcd, postgresql, balancer, backup, valkey]]

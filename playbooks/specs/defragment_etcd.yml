@@ -6,6 +6,5 @@ argument_specs:
     description:
       - Compacts the history, defragments every member, and then disarms the NOSPACE alarm. Patroni is not modified.
     options: {}
-# Required inventory groups. At least one group in each list must contain a host.
 needs: [[etcd]]
 hosts: {uses: [etcd], requires: [etcd]}

@@ -12,7 +12,6 @@ argument_specs:
         description: Set to the cluster name to confirm the operation.
         type: str
         default: ""
-# Required inventory groups. At least one group in each list must contain a host.
 needs: [[postgresql]]
 hosts: {uses: [etcd, postgresql], requires: [etcd quorum, postgresql]}
 validation: {written_prefixes: [patroni_]}

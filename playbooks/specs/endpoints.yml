@@ -22,6 +22,5 @@ argument_specs:
           C(/etc/NAME). C(NAME) is replaced with the application name. Defaults to the application's output directory.
         type: str
         default: ""
-# Required inventory groups. At least one group in each list must contain a host.
 needs: [[postgresql, valkey]]
 validation: {written_prefixes: [""]}

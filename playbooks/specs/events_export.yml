@@ -75,6 +75,5 @@ argument_specs:
         type: str
         choices: [replica, primary]
         default: replica
-# Required inventory groups. At least one group in each list must contain a host.
 needs: [[backup], [postgresql]]
 hosts: {uses: [first backup host], requires: [first backup host]}

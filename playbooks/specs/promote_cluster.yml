@@ -23,6 +23,5 @@ argument_specs:
         description: Maximum number of seconds to wait for the standby to catch up with the other site.
         type: int
         default: 60
-# Required inventory groups. At least one group in each list must contain a host.
 needs: [[postgresql]]
 hosts: {uses: [etcd, postgresql], requires: [etcd quorum]}

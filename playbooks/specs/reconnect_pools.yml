@@ -14,6 +14,5 @@ argument_specs:
         description: Maximum number of seconds to wait for active transactions to finish on each load balancer.
         type: int
         default: 30
-# Required inventory groups. At least one group in each list must contain a host.
 needs: [[balancer]]
 hosts: {uses: [balancer], limit: any}

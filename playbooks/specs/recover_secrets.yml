@@ -12,6 +12,5 @@ argument_specs:
         description: Set to the cluster name to confirm the operation.
         type: str
         default: ""
-# Required inventory groups. At least one group in each list must contain a host.
 needs: [[etcd, postgresql, balancer, backup, valkey]]
 hosts: {uses: [all], limit: any}

@@ -15,11 +15,8 @@ argument_specs:
         description: Whether the host has failed permanently.
         type: bool
         default: false
-# Imported playbooks, whose variables are also accepted.
 includes: [switchover]
-# Valid values for --tags.
 tags: [backup, balancer, etcd, haproxy, host, monitoring, patroni, pgbackrest, pgbouncer, tls, valkey]
-# The option that selects the target host, and the tags that apply to each of its groups.
 target:
   option: remove_node_host
   dead_option: remove_node_dead

@@ -8,9 +8,7 @@ argument_specs:
       - The hosts must already have their new addresses.
       - Rerun the playbook to resume after an interruption.
     options: {}
-# Imported playbooks, whose variables are also accepted.
 includes: [site]
-# Required inventory groups. At least one group in each list must contain a host.
 needs: [[etcd, postgresql, balancer, backup, valkey]]
 hosts: {uses: [all], requires: [all]}
 # The hosts may still answer on their previous addresses.

@@ -10,11 +10,8 @@ argument_specs:
         description: Inventory name of the host to replace.
         type: str
         default: ""
-# Imported playbooks, whose variables are also accepted.
 includes: [site]
-# Valid values for --tags.
 tags: [backup, etcd, haproxy, host, monitoring, patroni, pgbackrest, pgbouncer, tls, valkey]
-# The option that selects the target host, and the tags that apply to each of its groups.
 target:
   option: replace_node_host
   tags:

@@ -15,5 +15,4 @@ argument_specs:
         description: Whether to include top statements, blocking sessions, long transactions, bloat and wraparound risk.
         type: bool
         default: true
-# Required inventory groups. At least one group in each list must contain a host.
 needs: [[etcd, postgresql, balancer, backup, valkey]]

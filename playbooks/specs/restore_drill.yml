@@ -13,6 +13,5 @@ argument_specs:
         elements: str
         choices: [postgresql, valkey, events]
         default: []
-# Required inventory groups. At least one group in each list must contain a host.
 needs: [[backup]]
 hosts: {uses: [first backup host], requires: [first backup host]}

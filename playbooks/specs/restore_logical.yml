@@ -67,7 +67,6 @@ argument_specs:
         description: Maximum number of seconds to wait for recovery from a physical backup.
         type: int
         default: 3600
-# Required inventory groups. At least one group in each list must contain a host.
 needs: [[backup], [postgresql]]
 hosts: {uses: [first backup host, postgresql], requires: [first backup host]}
 validation: {written_prefixes: [patroni_users]}

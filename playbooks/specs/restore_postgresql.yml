@@ -75,7 +75,6 @@ argument_specs:
         description: Maximum number of seconds to wait for recovery.
         type: int
         default: 3600
-# Required inventory groups. At least one group in each list must contain a host.
 needs: [[postgresql]]
 hosts: {uses: [etcd, postgresql, backup], requires: [etcd quorum]}
 validation: {written_prefixes: [applications, cluster_, patroni_, pgbackrest_], resolves_later: true}

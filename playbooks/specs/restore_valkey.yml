@@ -37,6 +37,5 @@ argument_specs:
         description: Number of keys per shard to verify against the backup file. Set to 0 to verify all keys.
         type: int
         default: 1000
-# Required inventory groups. At least one group in each list must contain a host.
 needs: [[backup], [valkey]]
 hosts: {uses: [first backup host], requires: [first backup host]}

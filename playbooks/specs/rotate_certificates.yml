@@ -11,7 +11,6 @@ argument_specs:
         type: str
         choices: ["", begin, switch, finish]
         default: ""
-# Required inventory groups. At least one group in each list must contain a host.
 needs: [[etcd, postgresql, balancer, backup, valkey]]
 hosts: {uses: [all], requires: [etcd quorum]}
 validation: {written_prefixes: [""], identity_checks: [same_peers, deployed_vip]}

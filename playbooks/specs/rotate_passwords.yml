@@ -16,9 +16,7 @@ argument_specs:
         description: Whether to revoke the old passwords. Set this once all applications use the new ones.
         type: bool
         default: false
-# Valid values for --tags.
 tags: [monitoring, postgresql, valkey]
-# Required inventory groups. At least one group in each list must contain a host.
 needs: [[postgresql, valkey]]
 hosts: {uses: [all], requires: [etcd quorum]}
 validation: {written_prefixes: [""], identity_checks: [same_peers, deployed_vip]}

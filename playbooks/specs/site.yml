@@ -24,7 +24,6 @@ argument_specs:
           To initialize a new cluster when a repository contains backups of a previous cluster, set this to the cluster name. Existing backups are kept.
         type: str
         default: ""
-# Valid values for --tags.
 tags: [backup, etcd, haproxy, host, monitoring, patroni, pgbackrest, pgbouncer, tls, valkey]
 hosts: {uses: [all], requires: [etcd quorum], limit: running}
 validation: {resolves_later: true}

@@ -19,5 +19,4 @@ argument_specs:
         description: Whether to show each tuned PostgreSQL parameter and the reason for its value.
         type: bool
         default: false
-# Required inventory groups. At least one group in each list must contain a host.
 needs: [[etcd, postgresql, balancer, backup, valkey]]

@@ -40,7 +40,6 @@ argument_specs:
         description: Number of seconds after which paused pools are resumed automatically.
         type: int
         default: 15
-# Required inventory groups. At least one group in each list must contain a host.
 needs: [[postgresql]]
 hosts: {uses: [etcd, postgresql, balancer], requires: [etcd quorum]}
 variants:

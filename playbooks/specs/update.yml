@@ -18,11 +18,8 @@ argument_specs:
         type: str
         choices: [never, auto]
         default: never
-# Imported playbooks, whose variables are also accepted.
 includes: [reboot, switchover]
-# Valid values for --tags.
 tags: [balancer, etcd, patroni, pgbackrest, valkey]
-# Required inventory groups. At least one group in each list must contain a host.
 needs: [[etcd, postgresql, balancer, backup, valkey]]
 hosts: {uses: [etcd, postgresql, balancer, valkey, backup], requires: [etcd, postgresql, balancer, valkey, backup]}
 validation: {written_prefixes: [""]}

@@ -68,7 +68,6 @@ argument_specs:
         description: Maximum number of seconds to spend collecting initial planner statistics while clients are paused.
         type: int
         default: 5
-# Required inventory groups. At least one group in each list must contain a host.
 needs: [[postgresql]]
 hosts: {uses: [all], requires: [all]}
 validation: {written_prefixes: [""]}

@@ -20,8 +20,6 @@ argument_specs:
         description: Maximum number of seconds to wait for a host to reboot.
         type: int
         default: 900
-# Imported playbooks, whose variables are also accepted.
 includes: [site, switchover]
-# Required inventory groups. At least one group in each list must contain a host.
 needs: [[etcd, postgresql, balancer, backup, valkey]]
 hosts: {uses: [all], requires: [all]}
