@@ -17,6 +17,7 @@ from ....module_utils.pgbackrest import restore_state
 from ....module_utils.pgbackrest.clone import CloneOptions
 from ....module_utils.pgbackrest.restore_state import MemberFacts, RestoreState
 from ..framework import Context, JsonArgument, OperatorMessage, Procedure, Request, Stage, Step, Values
+from ..shared_steps import apply_roles
 from . import planner, preconditions, steps
 from .planner import RestoreAssignments
 
@@ -97,7 +98,7 @@ def restore_cluster(
     yield steps.stop_primary([name for name in work.primaries_to_stop if name not in work.to_restore], restore)
     if context.check_mode:
         return work, ""
-    yield Step("Configure Patroni on new hosts", work.to_configure, task_file=f"{TASKS}/configure_patroni.yml")
+    yield apply_roles("Configure Patroni on new hosts", work.to_configure, "patroni/configure", reloads=False)
     yield steps.restore_backup(work.to_restore, restore, work)
     yield steps.roll_back_restore(work.to_roll_back, restore)
     if flushes_cache:
