@@ -113,11 +113,11 @@ class CertificateStore:
             outcome.encrypted_key_files = encrypt_ca_keys(self._directory, self._check_mode)
             if self._options.revoked_serials and members is not None:
                 self._ensure_crls(CertificateAuthority(merge_trusted_certificates(members, others or members)), outcome)
+            leaves = LeafCertificateFiles(self._directory, self._options, self._rotation, self._check_mode)
             for service, desired in services.items():
-                path = os.path.join(self._directory, "hosts", host, service + ".pem")
-                outcome.pems[service] = self._ensure_host_certificate(path, service, desired, members, outcome)
+                outcome.pems[service] = leaves.ensure_host_certificate(host, service, desired, members, outcome)
             for name, desired in clients.items():
-                self._ensure_client_certificate(name, desired, others, outcome)
+                leaves.ensure_client_certificate(name, desired, others, outcome)
                 if forms and forms.get(name) and others is not None:
                     outcome.issue_reasons |= ensure_der_and_pkcs12_files(
                         self._directory, name, forms[name], others, self._check_mode
@@ -174,41 +174,54 @@ class CertificateStore:
             if not self._check_mode:
                 write_file_atomically(path, requested)
 
-    def _ensure_host_certificate(
+
+@dataclass(frozen=True)
+class LeafCertificateFiles:
+    """The host and client certificates in a TLS directory that the caller has locked."""
+
+    directory: str
+    options: IssuanceOptions
+    rotation: RotationState
+    check_mode: bool
+
+    def ensure_host_certificate(
         self,
-        path: str,
-        name: str,
+        host: str,
+        service: str,
         desired: DesiredCertificate,
         ca: CertificateAuthority | None,
         outcome: HostCertificates,
     ) -> str | None:
+        """Return a service's PEM, after issuing it if necessary. Return None if check mode has skipped that."""
+        path = os.path.join(self.directory, "hosts", host, service + ".pem")
         found = read_file_if_exists(path)
         reason = self._find_reissue_reason(found, desired, ca)
         if not reason and found is not None:
             return found.decode()
-        outcome.issue_reasons[name] = reason
-        if self._check_mode or ca is None:
+        outcome.issue_reasons[service] = reason
+        if self.check_mode or ca is None:
             return None
-        pem = encode_leaf_pem(self._issue_certificate(path, desired, ca, self._options.days))
+        pem = encode_leaf_pem(self._issue_certificate(path, desired, ca, self.options.days))
         write_file_atomically(path, pem)
         return pem.decode()
 
-    def _ensure_client_certificate(
+    def ensure_client_certificate(
         self, name: str, desired: DesiredCertificate, ca: CertificateAuthority | None, outcome: HostCertificates
     ) -> None:
-        base = os.path.join(self._directory, "clients", name)
+        """Issue a client's key and certificate if necessary."""
+        base = os.path.join(self.directory, "clients", name)
         key, certificate = read_file_if_exists(base + ".key"), read_file_if_exists(base + ".crt")
         found = None if key is None or certificate is None else key + certificate
         reason = self._find_reissue_reason(found, desired, ca)
         # A recovered directory (recovery.py) has no signing key until the switch step.
-        recovered = ca is not None and ca.key is None and self._rotation.step == "begin"
+        recovered = ca is not None and ca.key is None and self.rotation.step == "begin"
         if not reason or recovered:
             return
         outcome.issue_reasons["clients/" + name] = reason
-        if self._check_mode or ca is None:
+        if self.check_mode or ca is None:
             return
         # An interruption between the two writes leaves a mismatched pair, which the next run reissues.
-        leaf = self._issue_certificate(base + ".crt", desired, ca, self._options.client_days or self._options.days)
+        leaf = self._issue_certificate(base + ".crt", desired, ca, self.options.client_days or self.options.days)
         write_files_atomically(
             {base + ".key": encode_key_pem(leaf.key), base + ".crt": encode_certificates_pem([leaf.certificate])}
         )
@@ -217,9 +230,9 @@ class CertificateStore:
         self, path: str, desired: DesiredCertificate, ca: CertificateAuthority, days: int
     ) -> LeafCertificate:
         try:
-            return issue_certificate(desired, ca, self._options.now, days)
+            return issue_certificate(desired, ca, self.options.now, days)
         except OperationError as error:
-            place = f"Restore it to {self._directory} for this run, set tls_keys_dir to the directory that contains it"
+            place = f"Restore it to {self.directory} for this run, set tls_keys_dir to the directory that contains it"
             remedy = f"{place}, or set {passphrase.VARIABLE} if it is encrypted"
             raise OperationError(f"{path} must be issued, but {error}. {remedy}.") from error
 
@@ -234,10 +247,10 @@ class CertificateStore:
             leaf = parse_leaf_certificate(found)
         except OperationError as error:
             return str(error)
-        if leaf.certificate.serial_number in self._options.revoked_serials:
+        if leaf.certificate.serial_number in self.options.revoked_serials:
             return "is revoked"
-        renew_before, since = datetime.timedelta(days=self._options.renew_days), self._rotation.start_time
-        return find_reissue_reason(leaf, desired, ca, self._options.now, renew_before, since=since)
+        renew_before, since = datetime.timedelta(days=self.options.renew_days), self.rotation.start_time
+        return find_reissue_reason(leaf, desired, ca, self.options.now, renew_before, since=since)
 
 
 def ensure_der_and_pkcs12_files(
