@@ -33,7 +33,7 @@ options:
     default: false
   checkpoint:
     description: Shutdown checkpoint LSN of the stopped upstream server. WAL must be replayed up to this LSN before promotion. If set, the
-      upstream server is not contacted.
+      upstream server is not contacted, and an error before the promotion is requested is returned as C(problem) instead of failing.
     type: str
   wait:
     description: Maximum number of seconds to wait for replication to catch up.
@@ -183,7 +183,11 @@ def main() -> None:
         change = StandbyRoleChange(module)
         message = change.run()
     except (PatroniError, OperationError) as error:
-        module.fail_json(msg=str(error), changed=bool(change and change.changed))
+        changed = bool(change and change.changed)
+        if module.params["checkpoint"] and not changed:
+            # Only this result makes it safe to restart the upstream server.
+            module.exit_json(changed=False, problem=str(error))
+        module.fail_json(msg=str(error), changed=changed)
     else:
         before = {"primary": "standby", "standby": "primary"}[state] if change.changed else state
         module.exit_json(changed=change.changed, msg=message, diff={"before": f"{before}\n", "after": f"{state}\n"})

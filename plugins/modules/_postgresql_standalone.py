@@ -18,12 +18,13 @@ description:
 options:
   state:
     description:
+      - V(inspected) only returns the server's status.
       - V(checked) inspects the server and fails if it cannot be adopted.
       - V(followable) allows the cluster hosts to replicate from the server. No restart is needed.
       - V(stopped) runs a checkpoint, then stops and disables the server to prevent further writes.
       - V(started) re-enables and starts the server.
     type: str
-    choices: [checked, followable, stopped, started]
+    choices: [inspected, checked, followable, stopped, started]
     required: true
   version:
     description: Major version of the standalone server.
@@ -289,7 +290,13 @@ def start_server(module: AnsibleModule, standalone: StandaloneServer) -> dict[st
     return {"changed": changed}
 
 
-ACTIONS = {"checked": check_adoptable, "followable": allow_replication, "stopped": stop_server, "started": start_server}
+ACTIONS = {
+    "inspected": lambda _module, _standalone: {"changed": False},
+    "checked": check_adoptable,
+    "followable": allow_replication,
+    "stopped": stop_server,
+    "started": start_server,
+}
 
 
 def apply_server_state(module: AnsibleModule) -> dict[str, Any]:
@@ -313,7 +320,7 @@ def main() -> None:
     """Run the module."""
     module = AnsibleModule(
         argument_spec={
-            "state": {"type": "str", "choices": ["checked", "followable", "stopped", "started"], "required": True},
+            "state": {"type": "str", "choices": list(ACTIONS), "required": True},
             "version": {"type": "str", "required": True},
             "name": {"type": "str", "default": "main"},
             "target": {

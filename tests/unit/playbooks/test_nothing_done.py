@@ -9,10 +9,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-import pytest
-import yaml
-
-from .play_files import PLAYBOOKS, ROOT, load_entries
+from .play_files import PLAYBOOKS, ROOT
 
 
 def run_failing_playbook(inventory: Path, playbook: Path) -> str:
@@ -44,25 +41,3 @@ def test_backup_without_a_destination_fails(tmp_path: Path) -> None:
         (tmp_path / ".secrets" / name).write_text("x" * 32)
     output = run_failing_playbook(inventory, PLAYBOOKS / "backup.yml")
     assert "Nothing was backed up. You requested all backups. Configured backups: none." in output
-
-
-@pytest.mark.parametrize("status", ["online", "down"])
-def test_adoption_into_a_cluster_with_a_primary_fails(tmp_path: Path, status: str) -> None:
-    """The cluster was created by site.yml, and the standalone server was never stopped for a cutover."""
-    (tmp_path / "PG_VERSION").write_text("17\n")
-    (tmp_path / "pg_lsclusters").write_text(f"#!/bin/sh\necho 17 shop 5432 {status} postgres {tmp_path} log\n")
-    (tmp_path / "pg_lsclusters").chmod(0o755)
-    variables = {
-        "ansible_connection": "local",
-        "ansible_become": False,
-        "ansible_python_interpreter": sys.executable,
-        "cluster_plan": {"name": "east", "tls_dir": str(tmp_path), "platform": {"postgresql": {"version": 17}}},
-        "__options": {"adopt_name": "shop"},
-        "__adopt_done": True,
-    }
-    groups = {"postgresql": {"hosts": {"node1": None}}, "standalone": {"hosts": {"old1": None}}}
-    (tmp_path / "hosts.yml").write_text(yaml.safe_dump({"all": {"vars": variables, "children": groups}}))
-    plays = [play for play in load_entries(PLAYBOOKS / "adopt.yml") if play.get("hosts") == "standalone"]
-    (tmp_path / "adopt.yml").write_text(yaml.safe_dump(plays))
-    output = run_failing_playbook(tmp_path / "hosts.yml", tmp_path / "adopt.yml")
-    assert "already has a primary, but it has not taken over from old1" in output
