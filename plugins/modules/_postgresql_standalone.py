@@ -77,7 +77,6 @@ EXAMPLES = r"""
 import json
 import os
 import pwd
-import secrets
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
@@ -95,11 +94,10 @@ from ..module_utils.postgresql.adoption import (
     find_adoption_problems,
     parse_control_data,
     parse_pg_lsclusters,
-    parse_standalone_state,
     replace_managed_hba_block,
 )
 from ..module_utils.postgresql.client import SqlClient
-from ..module_utils.postgresql.scram import SALT_BYTES, compute_verifier
+from ..module_utils.postgresql.scram import generate_verifier
 from ..module_utils.postgresql.sql import CONFIGURED_SETTINGS
 
 USER = "postgres"
@@ -109,7 +107,6 @@ QUERY = f"""
 SELECT json_build_object(
   'version', current_setting('server_version_num')::int / 10000,
   'replica', pg_is_in_recovery(),
-  'system', (SELECT system_identifier::text FROM pg_control_system()),
   'settings', (SELECT json_object_agg(name, setting) FROM pg_settings WHERE name IN ({", ".join(f"'{name}'" for name in SETTINGS)})),
   'declared', (SELECT json_object_agg(name, value) FROM {CONFIGURED_SETTINGS} WHERE source = 'configuration file'
     AND sourcefile NOT LIKE '%/holdfast-adopt.conf'),
@@ -131,7 +128,8 @@ class StandaloneServer:
         self._module = module
         self._version, self._name = module.params["version"], module.params["name"]
         self.directory = f"/etc/postgresql/{self._version}/{self._name}"
-        self.listed = self._find_debian_cluster()
+        self.start_conf_path = os.path.join(self.directory, "start.conf")
+        self.listed = self.find_debian_cluster()
 
     def _run_command(self, words: list[str], text: str | None = None) -> str:
         environment = {"LC_ALL": "C", "PGAPPNAME": "adopt"}
@@ -140,7 +138,8 @@ class StandaloneServer:
             raise OperationError(f"{words[0]} failed: {(errors or out).strip()[-500:]}")
         return out
 
-    def _find_debian_cluster(self) -> DebianCluster:
+    def find_debian_cluster(self) -> DebianCluster:
+        """Return the server's current entry in pg_lsclusters."""
         path = self._module.get_bin_path("pg_lsclusters")
         if path is None:
             raise OperationError("No Debian-style PostgreSQL installation was found (pg_lsclusters is missing)")
@@ -156,10 +155,6 @@ class StandaloneServer:
             "differs, run pg_upgradecluster first. If the name differs, set adopt_name"
         )
 
-    def refresh_status(self) -> None:
-        """Refresh the server status."""
-        self.listed = self._find_debian_cluster()
-
     def query(self, statement: str, database: str = "postgres") -> str:
         """Run SQL as the superuser. This uses psql, because the host is not part of the cluster and may have no driver."""
         runuser = self._module.get_bin_path("runuser", required=True)
@@ -170,11 +165,6 @@ class StandaloneServer:
         """Return the cluster state and latest checkpoint LSN."""
         path = f"/usr/lib/postgresql/{self._version}/bin/pg_controldata"
         return parse_control_data(self._run_command([path, "-D", self.listed.data_dir]))
-
-    @property
-    def start_conf_path(self) -> str:
-        """Path to the file that controls whether the server can start."""
-        return os.path.join(self.directory, "start.conf")
 
     @property
     def is_start_disabled(self) -> bool:
@@ -198,13 +188,14 @@ def write_as_postgres(path: str, text: str, mode: int) -> bool:
     return True
 
 
-def inspect_server(standalone: StandaloneServer) -> tuple[StandaloneServerState, dict[str, Any]]:
-    """Return the server state and the raw query result."""
-    data = json.loads(standalone.query(QUERY))
-    counts = {name: int(standalone.query(UNLOGGED, name)) for name in data["databases"]}
-    server = parse_standalone_state(data)
+def inspect_server(standalone: StandaloneServer) -> tuple[StandaloneServerState, dict[str, str]]:
+    """Return the server state and the settings in its configuration files."""
+    # An aggregate over no rows is null, for which the state has defaults.
+    data = {key: value for key, value in json.loads(standalone.query(QUERY)).items() if value is not None}
+    counts = {name: int(standalone.query(UNLOGGED, name)) for name in data.pop("databases")}
+    declared, version = data.pop("declared", {}), str(data.pop("version"))
     unlogged = {name: count for name, count in counts.items() if count}
-    return StandaloneServerState(**{**server.__dict__, "unlogged": unlogged}), data
+    return StandaloneServerState(version, unlogged=unlogged, **data), declared
 
 
 def check_adoptable(module: AnsibleModule, standalone: StandaloneServer) -> dict[str, Any]:
@@ -220,7 +211,7 @@ def check_adoptable(module: AnsibleModule, standalone: StandaloneServer) -> dict
         raise OperationError(
             f"The server is in state '{standalone.listed.status}', but must be 'online'. Start the server"
         )
-    server, data = inspect_server(standalone)
+    server, declared = inspect_server(standalone)
     desired = module.params["target"]
     target = TargetCluster(
         desired["version"], {name: str(value) for name, value in desired["settings"].items()}, desired["glibc"]
@@ -228,14 +219,14 @@ def check_adoptable(module: AnsibleModule, standalone: StandaloneServer) -> dict
     found = find_adoption_problems(server, target, module.params["accept"], module.params["certificate"])
     if found:
         raise OperationError(". ".join(found))
-    return {"changed": False, "system": data["system"], "settings": data["declared"] or {}}
+    return {"changed": False, "settings": declared}
 
 
 def allow_replication(module: AnsibleModule, standalone: StandaloneServer) -> dict[str, Any]:
     """Allow replication connections from the cluster hosts."""
     if standalone.is_start_disabled and not standalone.listed.is_running_primary:
         return {"changed": False}
-    server, data = inspect_server(standalone)
+    server, _declared = inspect_server(standalone)
     lines = [f"hostssl replication replicator {network} scram-sha-256" for network in module.params["followers"]]
     certificate = module.params["certificate"]
     drop_in = (
@@ -248,7 +239,7 @@ def allow_replication(module: AnsibleModule, standalone: StandaloneServer) -> di
     changed = server.replicator is None or read_text(hba_file) != requested or read_text(drop_in_file) != drop_in
     if changed and not module.check_mode:
         # Send a verifier, because statement logging would expose a plaintext password.
-        password = compute_verifier(module.params["password"], secrets.token_bytes(SALT_BYTES))
+        password = generate_verifier(module.params["password"])
         verb = "CREATE" if server.replicator is None else "ALTER"
         standalone.query(
             f"BEGIN; {verb} ROLE replicator LOGIN REPLICATION PASSWORD '{password}';"
@@ -260,7 +251,7 @@ def allow_replication(module: AnsibleModule, standalone: StandaloneServer) -> di
         if bad != "0":
             raise OperationError(f"{hba_file} contains invalid lines. See pg_hba_file_rules for details")
         standalone.query("SELECT pg_reload_conf()")
-    return {"changed": changed, "system": data["system"]}
+    return {"changed": changed}
 
 
 def stop_server(module: AnsibleModule, standalone: StandaloneServer) -> dict[str, Any]:
@@ -304,13 +295,12 @@ def apply_server_state(module: AnsibleModule) -> dict[str, Any]:
     standalone = StandaloneServer(module)
     before = standalone.listed.status
     result = ACTIONS[module.params["state"]](module, standalone)
-    standalone.refresh_status()
+    standalone.listed = standalone.find_debian_cluster()
     return {
         "status": standalone.listed.status,
         "port": standalone.listed.port,
         "adopted": standalone.is_start_disabled,
         "position": "",
-        "system": "",
         "diff": {"before": f"{before}\n", "after": f"{standalone.listed.status}\n"},
         **result,
     }

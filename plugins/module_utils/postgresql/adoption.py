@@ -8,9 +8,8 @@ postgresql-common's pg_lsclusters and start.conf.
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any
 
 from .settings import parse_library_names
 
@@ -24,6 +23,15 @@ STANDBY_MINIMUM_SETTINGS = (
 )
 # Keywords for the problems an operator can accept. Each message includes its keyword.
 ACCEPTABLE_PROBLEMS = ("altered", "certificate", "collation", "md5", "slots", "unlogged")
+_RISKS = {
+    "unlogged": "Unlogged tables will be empty after adoption: {names}",
+    "altered": "ALTER SYSTEM settings ({names}) would override the inventory. Move the values to patroni_parameters and run "
+    "ALTER SYSTEM RESET",
+    "md5": "The passwords for {names} use md5, which the cluster does not support. Reset them",
+    "slots": "The replication slots {names} will not be migrated",
+    "collation": "The collation version of {names} differs from the glibc version ({glibc}) on the cluster hosts, so text indexes "
+    "would have to be rebuilt",
+}
 # Placeholder for a setting the cluster does not declare.
 UNDECLARED = 1 << 30
 MANAGED_MARKER = "holdfast.persistence"
@@ -63,14 +71,13 @@ class StandaloneServerState:
     version: str
     replica: bool
     settings: Mapping[str, str]
-    altered: tuple[str, ...] = ()
-    md5: tuple[str, ...] = ()
-    slots: tuple[str, ...] = ()
-    tablespaces: tuple[str, ...] = ()
+    altered: Sequence[str] = ()
+    md5: Sequence[str] = ()
+    slots: Sequence[str] = ()
+    tablespaces: Sequence[str] = ()
     unlogged: Mapping[str, int] = field(default_factory=dict)
     collations: Mapping[str, str] = field(default_factory=dict)
     replicator: str | None = None
-    certificate: str = ""
 
 
 @dataclass(frozen=True)
@@ -92,21 +99,6 @@ def parse_pg_lsclusters(text: str) -> tuple[DebianCluster, ...]:
     return tuple(found)
 
 
-def parse_standalone_state(data: Mapping[str, Any]) -> StandaloneServerState:
-    """Build a StandaloneServerState from the JSON returned by the module's query."""
-    return StandaloneServerState(
-        version=str(data["version"]),
-        replica=data["replica"],
-        settings=data["settings"],
-        altered=tuple(data["altered"] or ()),
-        md5=tuple(data["md5"] or ()),
-        slots=tuple(data["slots"] or ()),
-        tablespaces=tuple(data["tablespaces"] or ()),
-        collations=data["collations"] or {},
-        replicator=data["replicator"],
-    )
-
-
 def find_adoption_problems(
     server: StandaloneServerState, target: TargetCluster, accepted: Collection[str], certificate: str
 ) -> tuple[str, ...]:
@@ -115,7 +107,7 @@ def find_adoption_problems(
         *_check_compatibility(server, target),
         *_check_replication_access(server, certificate, accepted),
         *_check_standby_settings(server, target),
-        *(text for word, text in _find_overridable_problems(server, target) if word not in accepted),
+        *_check_acceptable_risks(server, target, accepted),
     )
 
 
@@ -169,37 +161,22 @@ def _check_standby_settings(server: StandaloneServerState, target: TargetCluster
         )
 
 
-def _find_overridable_problems(server: StandaloneServerState, target: TargetCluster) -> Iterator[tuple[str, str]]:
-    if server.unlogged:
-        names = ", ".join(f"{count} in {database}" for database, count in sorted(server.unlogged.items()))
-        yield (
-            "unlogged",
-            f"Unlogged tables will be empty after adoption: {names} (override with adopt_accept: unlogged)",
-        )
-    if server.altered:
-        yield (
-            "altered",
-            f"ALTER SYSTEM settings ({', '.join(server.altered)}) would override the inventory. Move the values to "
-            "patroni_parameters and run ALTER SYSTEM RESET (override with adopt_accept: altered)",
-        )
-    if server.md5:
-        yield (
-            "md5",
-            f"The passwords for {', '.join(server.md5)} use md5, which the cluster does not support. "
-            "Reset them (override with adopt_accept: md5)",
-        )
-    if server.slots:
-        yield (
-            "slots",
-            f"The replication slots {', '.join(server.slots)} will not be migrated (override with adopt_accept: slots)",
-        )
-    other = {name for name, version in server.collations.items() if target.glibc and version != target.glibc}
-    if other:
-        yield (
-            "collation",
-            f"The collation version of {', '.join(sorted(other))} differs from the glibc version ({target.glibc}) on the cluster "
-            "hosts, so text indexes would have to be rebuilt (override with adopt_accept: collation)",
-        )
+def _check_acceptable_risks(
+    server: StandaloneServerState, target: TargetCluster, accepted: Collection[str]
+) -> Iterator[str]:
+    unlogged = [f"{count} in {database}" for database, count in sorted(server.unlogged.items())]
+    collated = sorted(name for name, version in server.collations.items() if target.glibc and version != target.glibc)
+    affected = {
+        "unlogged": unlogged,
+        "altered": server.altered,
+        "md5": server.md5,
+        "slots": server.slots,
+        "collation": collated,
+    }
+    for keyword, names in affected.items():
+        if names and keyword not in accepted:
+            risk = _RISKS[keyword].format(names=", ".join(names), glibc=target.glibc)
+            yield f"{risk} (override with adopt_accept: {keyword})"
 
 
 def parse_control_data(text: str) -> tuple[str, str]:
