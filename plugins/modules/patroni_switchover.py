@@ -331,7 +331,7 @@ def switch_over_with_paused_pools(
 def switch_over(
     client: PatroniClient, new: PatroniClient, chosen: SwitchoverPlan, waker: threading.Thread, wait: float
 ) -> dict[str, Any]:
-    """Request the switchover and wait until `new` accepts writes. Returns seconds and answer. Raises OperationError and PatroniError."""
+    """Request the switchover and wait until `new` accepts writes. Returns seconds and response. Raises OperationError and PatroniError."""
     deadline = Deadline(wait)
     request = SwitchoverRequestThread(client, chosen, wait)
 

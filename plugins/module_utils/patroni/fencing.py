@@ -37,7 +37,7 @@ class FencingState:
 def record_leader_probe(
     state: FencingState, leader: LeaderLease | None, has_responded: bool, now: float
 ) -> FencingState:
-    """Update the state after a probe. `has_responded` is true for any response from the host, including a refused connection."""
+    """Update the state after a probe. `has_responded` is true for any response, including a refused connection."""
     if leader != state.leader:
         # Restart the timer if the leader has changed or has reacquired the lock.
         state = FencingState(leader)
@@ -79,7 +79,7 @@ def find_lock_release_blocker(
 ) -> str:
     """Return why the leader lock must not be released after the fencing command, or an empty string if it is safe.
 
-    `status` is the exit status, or None on timeout. `has_responded` is true if the host has responded since. `leader` is the fenced leader,
+    `status` is the exit status, or None on timeout. `has_responded` covers the time since then. `leader` is the fenced leader,
     and `after` the current one.
     """
     if status is None:

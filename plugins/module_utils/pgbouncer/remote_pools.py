@@ -66,7 +66,7 @@ class RemotePools:
             raise OperationError(f"Cannot connect to PgBouncer on {name}: {error}") from error
 
     def pause(self, seconds: float) -> dict[str, float]:
-        """Pause all pools and return the seconds taken per host. `ended` records the databases whose sessions were terminated.
+        """Pause all pools and return the seconds taken per host. Sets `killed_databases`.
 
         If any host does not pause in time, this resumes all hosts and raises OperationError. Sessions are terminated only on hosts whose
         transactions have all finished.

@@ -62,7 +62,7 @@ class TemporaryRoleScope:
     relations: a condition on pg_class `c` and pg_namespace `n`, or empty for the whole database.
     privileges: granted on those relations if the application role lacks them.
     role: the application role. By default, it is derived from the relations.
-    skips_triggers: whether a session may set session_replication_role.
+    may_disable_triggers: whether a session may set session_replication_role.
     """
 
     relations: str = ""
