@@ -195,7 +195,7 @@ def check_vip(cluster: Cluster) -> Iterator[Problem]:
     """Reject a virtual IP that is invalid, belongs to a host, or is outside the load balancer subnet."""
     for host in cluster.list_hosts("balancer") or cluster.list_hosts()[:1]:
         if host.settings.cluster_vip and (problem := _diagnose_vip(host.settings.cluster_vip, host, cluster)):
-            yield _build_vip_problem(host, *problem)
+            yield problem
 
 
 @rule("vip_peers")
@@ -259,8 +259,8 @@ def check_vip_unused(cluster: Cluster) -> Iterator[Problem]:
             others = ""
         if others or (is_new and found.get("vip_accepts")):
             yield _build_vip_problem(
-                host,
                 "vip_in_use",
+                host,
                 f"{vip}, on which another machine ({others or 'with an open PgBouncer port'}) already answers",
                 "an address that is free or held by one of this cluster's load balancers",
             )
@@ -288,21 +288,25 @@ def check_unmanaged_services(host: ClusterHost, facts: HostFacts) -> Iterator[Pr
             )
 
 
-def _diagnose_vip(text: str, host: ClusterHost, cluster: Cluster) -> tuple[str, str, str] | None:
-    """Return the violated rule, what was found and what is allowed, or None if the virtual IP is usable."""
+def _diagnose_vip(text: str, host: ClusterHost, cluster: Cluster) -> Problem | None:
+    """Return the first problem, or None if the virtual IP is usable."""
     vip = parse_ip_address(text)
     if vip is None:
-        return "vip_not_ip", repr(text), "an IPv4 or IPv6 address without a prefix length"
+        return _build_vip_problem("vip_not_ip", host, repr(text), "an IPv4 or IPv6 address without a prefix length")
     if not host.is_in_group("balancer"):
         found = f"{vip}, but the balancer group is empty"
-        return "vip_without_balancer", found, "at least one load balancer to hold the virtual IP"
+        allowed = "at least one load balancer to hold the virtual IP"
+        return _build_vip_problem("vip_without_balancer", host, found, allowed)
     if owners := [other.name for other in cluster.list_hosts() if parse_ip_address(other.address) == vip]:
-        return "vip_is_host", f"{vip}, the address of {', '.join(owners)}", "an address not assigned to any host"
+        found = f"{vip}, the address of {', '.join(owners)}"
+        return _build_vip_problem("vip_is_host", host, found, "an address not assigned to any host")
     network = _find_host_subnet(host)
     if network and vip not in network:
-        return "vip_network", f"{vip} outside {network}", "an address inside the load balancer subnet"
+        found = f"{vip} outside {network}"
+        return _build_vip_problem("vip_network", host, found, "an address inside the load balancer subnet")
     if network and network.num_addresses > 2 and vip in (network[0], *include_if(vip.version == 4, network[-1])):
-        return "vip_network", f"{vip}, reserved in {network}", "a usable host address in the network"
+        found = f"{vip}, reserved in {network}"
+        return _build_vip_problem("vip_network", host, found, "a usable host address in the network")
     return None
 
 
@@ -321,7 +325,7 @@ def _find_host_subnet(host: ClusterHost) -> Network | None:
     return ipaddress.ip_network(f"{address}/{prefix}", strict=False)
 
 
-def _build_vip_problem(host: ClusterHost, rule: str, found: str, allowed: str) -> Problem:
+def _build_vip_problem(rule: str, host: ClusterHost, found: str, allowed: str) -> Problem:
     return Problem(
         rule=rule,
         hosts=(host.name,),
