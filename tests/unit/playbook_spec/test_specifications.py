@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.errors import OperationError
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import type_checks
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations.remove_node.procedure import GROUP_TAGS
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.playbook_spec import (
     names,
     specification,
@@ -102,6 +103,9 @@ def test_plays_use_only_specified_options(path: Path) -> None:
 def test_specification_lists_the_tags_of_its_plays(path: Path) -> None:
     files = {path, *list_imports(path)}
     found = {tag for file in files for tag in find_tags(file)} - {"always"}
+    if path.stem == "remove_node":
+        # Its procedure also reads the tags.
+        found |= set(GROUP_TAGS.values())
     # Where plays of its own have no tag, --tags would leave them out and run the rest.
     whole = any("tags" not in entry for entry in list_plays(path))
     assert SPECS[path.stem].tags == (set() if whole else found)
