@@ -46,7 +46,7 @@ def rehearse_and_upgrade(lab: Lab) -> None:
 
 def upgrade_with_interruptions(lab: Lab) -> None:
     """Kill the playbook repeatedly. Clients receive errors while no server runs, but lose no write."""
-    generator, play = create_seeded_random(), "Upgrade in place while the pools are paused"
+    generator, play = create_seeded_random(), "Upgrade the cluster or roll it back"
     with Ledger.pooled(lab, prepared=True, pause=0.1) as ledger:
         # The delay grows, so that the first kill occurs while PostgreSQL is stopped and later ones after it has restarted.
         for kill in range(KILLS):
@@ -118,7 +118,11 @@ def test_logical_upgrade_resumes_switches_over_and_rolls_back(lab: Lab) -> None:
     with workload.run_applications(lab, connect_timeout=120):
         # The first run leaves the pools paused, and the second must resume them instead of failing its checks.
         lab.interrupt(0, PLAYBOOK, after="Restart PostgreSQL", **copy)
-        print(lab.interrupt(generator.uniform(0, 20), PLAYBOOK, after="Replicate the data to the new version", **copy))
+        print(
+            lab.interrupt(
+                generator.uniform(0, 20), PLAYBOOK, after="Stage the Patroni configuration for the new version", **copy
+            )
+        )
         for host in lab.hosts.values():
             assert " s: timeout" not in host.check_output(
                 "journalctl --unit holdfast-pgbouncer-hold --since @%s", started

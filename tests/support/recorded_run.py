@@ -7,7 +7,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
@@ -18,17 +18,15 @@ from ansible.inventory.manager import InventoryManager
 from ansible.parsing.dataloader import DataLoader
 from ansible.playbook.play_context import PlayContext
 from ansible.playbook.task import Task
-from ansible.template import Templar, trust_as_template
+from ansible.template import Templar
 from ansible.utils.context_objects import CLIArgs
 from ansible.utils.vars import load_extra_vars
 from ansible.vars.hostvars import HostVars
 from ansible.vars.manager import VariableManager
 from ansible_collections.holdfast.persistence.plugins.action import _playbook_spec, _preflight
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import plan, variables
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.inventory import load_cluster
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import variables
 
 from support import INVENTORY, ROOT
-from support.plans import PASSWORDS
 
 RECORDING = ROOT / "tests/data/lab_probes.json"
 # The probes contain the digests of these certificates. No key or password is recorded.
@@ -68,22 +66,6 @@ class RecordedRun:
         self._register_probes()
         result = self._run_action(_preflight.ActionModule, **arguments)
         return str(result["msg"]) if result.get("failed") else ""
-
-    def check_assertion(self, task: Mapping[str, Any]) -> str:
-        """Evaluate a task of ansible.builtin.assert on the first host, with the options and the host's plan."""
-        assert self.check_specification() == ""
-        self._register_probes()
-        # The lookup that reads a secret can be loaded only by ansible-playbook.
-        for name, password in PASSWORDS.items():
-            self._inventory.groups["all"].set_variable(name, password)
-        scope = self._get_variables()
-        cluster = load_cluster(self._loader, scope)
-        scope[variables.PLAN] = plan.build_host_plan(cluster, cluster.hosts[self._hosts[0]])
-        task = self._loader.load(trust_as_template(json.dumps(task)))
-        templar, arguments = Templar(self._loader, {**scope, **task["vars"]}), task["ansible.builtin.assert"]
-        if templar.evaluate_conditional(task.get("when", True)) and not templar.evaluate_conditional(arguments["that"]):
-            return str(templar.template(arguments["fail_msg"]))
-        return ""
 
     def _register_probes(self) -> None:
         for name, probe in self._probes.items():

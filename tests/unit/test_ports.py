@@ -7,10 +7,10 @@ import re
 from pathlib import Path
 
 import pytest
-from support.yaml_files import read_yaml
+from support.operation_simulator import create_simulation
 
 ROOT = Path(__file__).resolve().parents[2]
-COPY = "holdfast.persistence._postgresql_upgrade_copy"
+COPY = "_postgresql_upgrade_copy"
 SQL_TASK = re.compile(
     r"holdfast\.persistence\.(?:_postgresql_query|postgresql_(?:objects|passwords|session_defaults)):"
 )
@@ -23,13 +23,11 @@ LOGINS = {
 
 
 def test_upgrade_target_is_queried_on_its_own_port():
-    plays = [
-        play
-        for path in [ROOT / "playbooks/upgrade_postgresql.yml", *ROOT.glob("playbooks/_upgrade_postgresql/*.yml")]
-        for play in read_yaml(path)
-    ]
-    defaults = [found for play in plays if (found := play.get("module_defaults", {}).get(COPY))]
-    assert {found.get("target_port") for found in defaults} == {"{{ cluster_plan.ports.postgresql_copy }}"}
+    hosts = create_simulation("upgrade_postgresql")
+    hosts.inventory = {"cluster_port_postgresql_copy": 15433}
+    hosts.run(upgrade_method="logical")
+    ports = {task.arguments["target_port"] for *_place, task in hosts.calls if task and task.module == COPY}
+    assert ports == {15433}
 
 
 @pytest.mark.parametrize("file", LOGINS)

@@ -14,7 +14,7 @@ from .workers import RUN_DIRECTORY
 # Lists the connection plugins in use. Only workers know them, and Ansible preloads none that has a fully qualified name.
 CONNECTIONS = RUN_DIRECTORY / "holdfast-connections"
 ACTIONS = ("holdfast.persistence._run_module", "holdfast.persistence._progress")
-LOOKUPS = ("holdfast.persistence._decide", "holdfast.persistence._secret_value", "holdfast.persistence.secret")
+LOOKUPS = ("holdfast.persistence._secret_value", "holdfast.persistence.secret")
 
 
 def install_pre_fork_hooks() -> None:

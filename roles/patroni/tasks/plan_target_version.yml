@@ -11,7 +11,7 @@
     files:
       - {path: /var/lib/holdfast/upgrade, mode: "0700"}
       - {path: /usr/local/lib/holdfast/create-replica, src: create-replica, mode: "0755"}
-      - path: "/var/lib/holdfast/upgrade/{{ __patroni_config_name | default('config.yml') }}"
+      - path: "/var/lib/holdfast/upgrade/{{ __patroni_config_name }}"
         template: config.yml.j2
         vars: {certificates: upgrade, cluster_plan: "{{ __patroni_resolved.plans[inventory_hostname] }}"}
         mode: "0600"

@@ -3,16 +3,14 @@
 
 from __future__ import annotations
 
-import contextlib
-import shutil
-from collections.abc import Generator, Iterator
-from pathlib import Path
+from collections.abc import Iterator
 from typing import Any
 
 import pytest
-from support.playbook_simulator import TaskError
+from ansible_collections.holdfast.persistence.plugins.module_utils.errors import OperationError
+from support.operation_simulator import KILL, Fault, Killed
 from support.simulated_cluster import NEW, OLD
-from support.upgrade_simulator import UpgradeSimulator
+from support.simulations.upgrade_postgresql import Hosts
 
 pytestmark = pytest.mark.e2e_full
 
@@ -23,31 +21,35 @@ ROLLBACK: dict[str, dict[str, Any]] = {
 }
 
 
-@contextlib.contextmanager
-def simulate(directory: Path, **options: Any) -> Iterator[UpgradeSimulator]:
-    root = directory / "hosts"
-    root.mkdir()
-    try:
-        with pytest.MonkeyPatch.context() as patch:
-            yield UpgradeSimulator(root, patch, **options)
-    finally:
-        shutil.rmtree(root)
+def kill(hosts: Hosts, position: int, **options: Any) -> Hosts:
+    """Run the playbook, and kill it after a number of changes."""
+    with pytest.raises(Killed):
+        hosts.run(Fault(KILL, position), **options)
+    return hosts
 
 
 def enumerate_changes(changes: list[str]) -> Iterator[int]:
     """Yield the number of changes before each kill, and print the change that it prevents."""
     assert len(changes) > 20, changes
-    for limit, change in enumerate(changes):
-        print(f"killed before change {limit}, {change}")
-        yield limit
+    for position, change in enumerate(changes):
+        print(f"killed before change {position}, {change}")
+        yield position
 
 
-def list_changes(directory: Path, method: str, **options: Any) -> list[str]:
+def list_changes(method: str, **options: Any) -> list[str]:
     """Return the changes of an upgrade that is not interrupted."""
-    with simulate(directory, **options) as simulator:
-        simulator.run(upgrade_method=method)
-        simulator.assert_running(NEW)
-        return list(simulator.changes)
+    hosts = Hosts(**options)
+    hosts.run(upgrade_method=method)
+    hosts.assert_running(NEW)
+    return hosts.changes
+
+
+def kill_upgrades(method: str, **options: Any) -> Iterator[Hosts]:
+    """Yield a cluster for each change of an upgrade, which was killed before that change."""
+    for position in enumerate_changes(list_changes(method, **options)):
+        hosts = kill(Hosts(interrupts_modules=True, **options), position, upgrade_method=method)
+        hosts.assert_safe(KILL)
+        yield hosts
 
 
 @pytest.mark.parametrize(
@@ -55,72 +57,69 @@ def list_changes(directory: Path, method: str, **options: Any) -> list[str]:
     [("in_place", False), ("logical", False), ("logical", True)],
     ids=[*METHODS, "slow standbys"],
 )
-def test_killed_upgrade_resumes(tmp_path: Path, method: str, slow_standbys: bool) -> None:
-    for limit in enumerate_changes(list_changes(tmp_path, method, slow_standbys=slow_standbys)):
-        with simulate(tmp_path, slow_standbys=slow_standbys) as simulator:
-            assert not simulator.run(limit, upgrade_method=method)
-            simulator.run(upgrade_method=method)
-            simulator.assert_running(NEW)
+def test_killed_upgrade_resumes(method: str, slow_standbys: bool) -> None:
+    for hosts in kill_upgrades(method, slow_standbys=slow_standbys):
+        hosts.run(upgrade_method=method)
+        hosts.assert_running(NEW)
 
 
 @pytest.mark.parametrize("method", METHODS)
-def test_killed_upgrade_rolls_back_until_clients_can_write(tmp_path: Path, method: str) -> None:
+def test_killed_upgrade_rolls_back_until_clients_can_write(method: str) -> None:
     outcomes = set()
-    for limit in enumerate_changes(list_changes(tmp_path, method)):
-        with simulate(tmp_path) as simulator:
-            assert not simulator.run(limit, upgrade_method=method)
-            try:
-                simulator.run(upgrade_action="rollback")
-                version = OLD
-            except TaskError as error:
-                is_too_late = "Clients are already writing" in str(error)
-                if not (is_too_late or "No upgrade is in progress" in str(error)):
-                    raise
-                version = NEW if is_too_late else OLD
-            if version == NEW:
-                simulator.run(upgrade_method=method)
-            simulator.assert_running(version)
-            outcomes.add(version)
+    for hosts in kill_upgrades(method):
+        try:
+            hosts.run(upgrade_action="rollback")
+            version = OLD
+        except OperationError as error:
+            is_too_late = "Clients are already writing" in str(error)
+            if not (is_too_late or "No upgrade is in progress" in str(error)):
+                raise
+            version = NEW if is_too_late else OLD
+        if version == NEW:
+            hosts.run(upgrade_method=method)
+        hosts.assert_running(version)
+        outcomes.add(version)
     assert outcomes == {OLD, NEW}
 
 
-def kill_rollbacks(directory: Path, method: str) -> Generator[UpgradeSimulator]:
+def kill_rollbacks(method: str) -> Iterator[Hosts]:
     """Yield a cluster for each change of a rollback, which was killed before that change.
 
     The rollback starts as late as possible: just before clients can write in place, or after a whole logical upgrade.
     """
-    # The `open` step saves its stage and replaces two files before it reloads the server.
-    latest = None if method == "logical" else list_changes(directory, method).index(f"db1: pg_ctl {NEW}") - 3
-    with simulate(directory) as simulator:
-        simulator.run(latest, upgrade_method=method)
-        simulator.run(**ROLLBACK[method])
-        changes = list(simulator.changes)
-    for limit in enumerate_changes(changes):
-        with simulate(directory) as simulator:
-            simulator.run(latest, upgrade_method=method)
-            assert not simulator.run(limit, **ROLLBACK[method])
-            yield simulator
+    # The step that allows clients saves its stage and replaces two files before it reloads the server.
+    latest = list_changes(method).index(f"db1: pg_ctl {NEW}") - 3
+
+    def upgrade() -> Hosts:
+        hosts = Hosts(interrupts_modules=True)
+        if method == "in_place":
+            return kill(hosts, latest, upgrade_method=method)
+        hosts.run(upgrade_method=method)
+        return hosts
+
+    uninterrupted = upgrade()
+    uninterrupted.run(**ROLLBACK[method])
+    for position in enumerate_changes(uninterrupted.changes):
+        yield kill(upgrade(), position, **ROLLBACK[method])
 
 
 @pytest.mark.parametrize("failover", [False, True], ids=["same primary", "failover"])
 @pytest.mark.parametrize("method", METHODS)
-def test_killed_rollback_resumes(tmp_path: Path, method: str, failover: bool) -> None:
+def test_killed_rollback_resumes(method: str, failover: bool) -> None:
     failovers = 0
-    with contextlib.closing(kill_rollbacks(tmp_path, method)) as simulators:
-        for simulator in simulators:
-            failovers += failover and simulator.cluster.fail_over(OLD)
-            simulator.run(**ROLLBACK[method])
-            simulator.assert_running(OLD, may_lose=NEW if method == "logical" else None)
+    for hosts in kill_rollbacks(method):
+        failovers += failover and hosts.cluster.fail_over(OLD)
+        hosts.run(**ROLLBACK[method])
+        hosts.assert_running(OLD, may_lose=NEW if method == "logical" else None)
     assert bool(failovers) == failover
 
 
-def test_upgrade_does_not_resume_on_data_that_a_killed_rollback_has_deleted(tmp_path: Path) -> None:
+def test_upgrade_does_not_resume_on_data_that_a_killed_rollback_has_deleted() -> None:
     rejections = 0
-    with contextlib.closing(kill_rollbacks(tmp_path, "in_place")) as simulators:
-        for simulator in simulators:
-            if any("rmtree" in change for change in simulator.changes):
-                with pytest.raises(TaskError, match="A rollback was interrupted"):
-                    simulator.run()
-                assert simulator.changes == []
-                rejections += 1
+    for hosts in kill_rollbacks("in_place"):
+        if any("rmtree" in change for change in hosts.changes):
+            with pytest.raises(OperationError, match="A rollback was interrupted"):
+                hosts.run()
+            assert hosts.changes == []
+            rejections += 1
     assert rejections

@@ -1,14 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The hosts of restart_primary.py, with newer packages and a setting that each member can apply only after the primary."""
+"""Two members that are also load balancers, with newer packages and a setting that each can apply only after the primary."""
 
 from __future__ import annotations
 
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations.framework import Stage, Values
 
-from . import restart_primary
+from support.operation_simulator import FAILURE, Simulation
 
 
-class Hosts(restart_primary.Hosts):
+class Hosts(Simulation):
     """newer has the members with packages to upgrade, and outdated those that still run the old binaries."""
 
     playbook = "update"
@@ -17,10 +17,20 @@ class Hosts(restart_primary.Hosts):
         super().__init__()
         self.newer, self.pending = {"db1", "db2"}, {"db1", "db2"}
         self.outdated: set[str] = set()
+        self.paused: set[str] = set()
+        self.leader = "db1"
+
+    def assert_safe(self, fault: str) -> None:
+        # Only a load balancer whose own cleanup has failed is left to its timer.
+        assert fault != FAILURE or len(self.paused) <= 1
 
     def assert_complete(self) -> None:
-        super().assert_complete()
-        assert not self.newer | self.outdated
+        assert not self.newer | self.outdated | self.pending | self.paused
+
+    def rerun(self) -> None:
+        # The timers expire.
+        self.paused.clear()
+        self.run()
 
     def run_plays_before(self, stage: Stage) -> None:
         if stage.variables["needs_switchover"] and not self.check_mode:
@@ -51,9 +61,14 @@ class Hosts(restart_primary.Hosts):
         self.outdated.remove(host)
         self._restart_replica(host)
 
+    def pgbouncer_pool(self, host: str, arguments: Values) -> None:
+        assert not self.check_mode
+        (self.paused.add if arguments["state"] == "paused" else self.paused.remove)(host)
+
     def patroni_member(self, host: str, arguments: Values) -> None:
         if host == self.leader:
-            super().patroni_member(host, arguments)
+            assert self.paused == set(self.groups["balancer"])
+            self.pending.remove(host)
         else:
             self._restart_replica(host)
 

@@ -7,30 +7,32 @@ from typing import Any
 
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.errors import OperationError
-from support.operation_simulator import FAILURE, Fault
-from support.simulations import (
-    renumber,
-    restart_primary,
-    restart_valkey,
-    update_balancers,
-    update_etcd,
-    update_postgresql,
-    upgrade_release,
-)
+from support.simulations import renumber
+from support.simulations import restart_valkey
+from support.simulations import update_balancers
+from support.simulations import update_etcd
+from support.simulations import update_postgresql
+from support.simulations import upgrade_release
 
 
 def test_primary_is_not_restarted_unless_all_pools_are_paused() -> None:
-    hosts = restart_primary.Hosts()
-    with pytest.raises(OperationError, match=r"db1 was not restarted\. PgBouncer was paused on 1 of 2 load balancers"):
-        hosts.run(Fault(FAILURE, 1))
-    assert (hosts.pending, hosts.paused) == ({"db1"}, set())
+    def fail_on_db2(host: str, arguments: Any) -> None:
+        if host == "db2":
+            raise OperationError("no response")
+        change_pools(host, arguments)
+
+    hosts = update_postgresql.Hosts()
+    change_pools, hosts.pgbouncer_pool = hosts.pgbouncer_pool, fail_on_db2
+    with pytest.raises(OperationError, match=r"db2 was not restarted\. PgBouncer was paused on 1 of 2 load balancers"):
+        hosts.run()
+    assert (hosts.leader in hosts.pending, hosts.paused) == (True, set())
 
 
 def test_primary_without_a_pending_restart_is_not_paused() -> None:
-    hosts = restart_primary.Hosts()
-    hosts.pending = {"db2"}
+    hosts = update_postgresql.Hosts()
+    hosts.newer, hosts.pending = set(), {"db2"}
     hosts.run()
-    assert hosts.list_steps() == []
+    assert "Pause the pools" not in dict(hosts.list_steps())
 
 
 def test_update_plan_announces_the_switchover() -> None:

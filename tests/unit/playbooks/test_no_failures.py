@@ -14,7 +14,7 @@ import yaml
 ROOT = Path(__file__).parents[3]
 
 
-@pytest.mark.parametrize("name", ["restore_postgresql", "clone", "upgrade_postgresql"])
+@pytest.mark.parametrize("name", ["restore_postgresql", "clone"])
 def test_failures_are_checked_just_before_the_last_play(name: str) -> None:
     plays = yaml.safe_load((ROOT / f"playbooks/{name}.yml").read_text())
     assert plays[-2].get("ansible.builtin.import_playbook") == "_common/require_no_failures.yml"

@@ -34,7 +34,7 @@ EXPECTED = {
     "restore_postgresql": {"restore"},
     "switchover": {"switchover"},
     "update": {"restart", "switchover"},
-    "upgrade_postgresql": {"restart", "stop"},
+    "upgrade_postgresql": {"restart"},
     "upgrade_release": {"restart", "stop", "switchover"},
 }
 # destroy.yml must remove a cluster in any state.

@@ -11,8 +11,6 @@ from typing import Any
 import pytest
 from support import recorded_run
 
-from .play_files import PLAYBOOKS, list_playbook_tasks
-
 DOWN = {"cluster_hosts_down": ["node3"]}
 
 
@@ -82,33 +80,3 @@ def test_new_balancer_is_rejected_if_limit_excludes_the_others(tmp_path: Path) -
 def test_removal_that_leaves_too_few_hosts_is_rejected(tmp_path: Path, tag: str, rule: str) -> None:
     with recorded_run.start("remove_node", tmp_path, tags=[tag], remove_node_host="node3") as run:
         assert f"[{rule}]" in run.check_preflight(leaving_host="node3")
-
-
-UPGRADE = {"confirm_upgrade": "lab"}
-
-
-@pytest.mark.parametrize(
-    ("playbook", "valid", "mistake", "message"),
-    [
-        ("upgrade_postgresql", UPGRADE, {"confirm_upgrade": "other"}, "(the current value is"),
-        ("upgrade_postgresql", {"upgrade_action": "rehearse"}, {"upgrade_method": "logical"}, "cannot be combined"),
-        ("upgrade_postgresql", {"upgrade_action": "copy"}, {"upgrade_method": "in_place"}, "cannot be combined"),
-        (
-            "upgrade_postgresql",
-            {"upgrade_version": 18},
-            {"cluster_postgresql_version": "17"},
-            "but cluster_postgresql_version is",
-        ),
-        ("upgrade_postgresql", UPGRADE, {"patroni_standby_cluster": {"host": "192.0.2.1"}}, "cannot be upgraded"),
-    ],
-    ids=str,
-)
-def test_assertion_rejects(
-    tmp_path: Path, playbook: str, valid: dict[str, Any], mistake: dict[str, Any], message: str
-) -> None:
-    tasks = list_playbook_tasks(PLAYBOOKS / f"{playbook}.yml")
-    task = next(task for task in tasks if "ansible.builtin.assert" in task and message in str(task))
-    with recorded_run.start(playbook, tmp_path / "valid", **valid) as run:
-        assert run.check_assertion(task) == ""
-    with recorded_run.start(playbook, tmp_path / "invalid", **valid | mistake) as run:
-        assert message in run.check_assertion(task)

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from ....module_utils.errors import OperationError
 from ..framework import Context, OperatorMessage, Procedure, Stage, StepError, join_sentences
-from ..restart_primary.procedure import restart_if_pending
+from ..primary_restart import restart_if_pending
 from . import steps
 from .planner import MemberUpdate, plan_restarts
 

@@ -1,0 +1,354 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""The order of the steps of upgrade_postgresql.yml. No I/O.
+
+The pools stay paused from the old version's last checkpoint until the new version accepts writes, and any failure in between triggers a
+rollback. Each load balancer resumes its pools by itself if the playbook is killed, and the new version rejects clients until it is opened.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from ....module_utils.errors import OperationError
+from ....module_utils.postgresql_upgrade import stages
+from .. import primary_restart
+from ..framework import Context, OperatorMessage, Procedure, Stage, StepError, Values, VariableQuery, join_sentences
+from . import preconditions, steps
+from .state import Upgrade, UpgradeProgress
+from .steps import COPY_MODULE, run_module_step
+
+SKIP_REPLICA_WAIT = "add -e upgrade_skip_replica_wait=true to let the primary accept writes before a replica is ready"
+
+
+def run(context: Context) -> Procedure:
+    """Find out how far an earlier run got, then perform the requested action."""
+    preconditions.require_valid_options(context)
+    members, action = list(context.groups["postgresql"]), context.options["upgrade_action"]
+    results = yield steps.inspect_progress("Determine the current upgrade stage", members)
+    progress = UpgradeProgress.from_results(results)
+    if action != "rollback":
+        preconditions.require_no_interrupted_rollback(progress)
+    recorded = progress.find_recorded_versions(action)
+    yield steps.include_task_file("Locate the old and new installations", members, "locate_installations", **recorded)
+    installations = yield VariableQuery("__upgrade_installations")
+    upgrade = Upgrade(context.options, members, context.list_group_hosts("balancer"), progress, installations, {})
+
+    if action == "cleanup":
+        with_record = [name for name in members if progress.records[name]]
+        yield run_module_step("Delete the old data", with_record, upgrade, "cleanup")
+    elif action == "rehearse":
+        yield from _rehearse_upgrade(context, upgrade)
+    elif action == "rollback":
+        yield from _roll_back_on_request(context, (yield from _find_primary(upgrade)))
+    elif upgrade.old_version == upgrade.new_version:
+        yield OperatorMessage(
+            f"The cluster {context.plan['name']} is already running PostgreSQL {upgrade.old_version}. Nothing to upgrade."
+            " To choose a newer version, set cluster_postgresql_version."
+        )
+    else:
+        preconditions.require_separate_data_directories(upgrade)
+        yield from _upgrade_cluster(context, upgrade)
+
+
+def _find_primary(upgrade: Upgrade) -> Procedure:
+    (answer,) = (yield steps.query_patroni("Find the primary", upgrade.members[:1])).values()
+    return replace(upgrade, patroni=answer["result"])
+
+
+def _install_new_version(upgrade: Upgrade, hosts: list[str]) -> Procedure:
+    name = "Install the new version alongside the old one"
+    yield steps.include_task_file(name, hosts, "install_packages", version=upgrade.new_version)
+
+
+def _rehearse_upgrade(context: Context, upgrade: Upgrade) -> Procedure:
+    backups, installation = context.list_group_hosts("backup"), upgrade.installations[upgrade.members[0]]["new"]
+    yield from _install_new_version(upgrade, backups)
+    for result in (yield steps.rehearse_upgrade([] if context.check_mode else backups[:1], installation)).values():
+        yield OperatorMessage(
+            f"The test upgrade of backup {result['backup']} to PostgreSQL {upgrade.new_version} succeeded. Clients will be paused for"
+            f" about {round(result['seconds']['stop'])} s, including {round(result['seconds']['sort'])} s to rebuild"
+            f" {result['indexes']} indexes."
+        )
+
+
+def _upgrade_cluster(context: Context, upgrade: Upgrade) -> Procedure:
+    """Build the logical copy if the method needs one and, unless only that was requested, move the clients to the new version."""
+    # After an interruption clients may be without a server, so nothing is validated again.
+    if not upgrade.is_resumed:
+        # The backup host needs the same PostgreSQL version as the cluster to restore and verify backups.
+        hosts = list(dict.fromkeys([*upgrade.members, *context.list_group_hosts("backup")]))
+        yield from _install_new_version(upgrade, hosts)
+    upgrade = yield from _find_primary(upgrade)
+    is_logical, plan = upgrade.requested_method == stages.LOGICAL, dict[str, object]()
+    if not upgrade.is_resumed:
+        is_logical, plan = yield from _plan_upgrade(context, upgrade)
+
+    # An interrupted run may have paused Patroni itself. A logical copy can also wait in this stage for days.
+    is_prepared = any(record.get("reached") == stages.PREPARED for record in upgrade.progress.records.values())
+    checks_preconditions = not (upgrade.is_resumed or (is_prepared and upgrade.patroni.get("paused")))
+    context = yield Stage("change_version", {"checks_preconditions": checks_preconditions})
+    if context.check_mode:
+        return
+    if is_logical and not upgrade.is_resumed:
+        yield from _build_logical_copy(context, upgrade, plan)
+    if upgrade.action == "copy":
+        return
+    # The primary can record that the upgrade is done before the replicas do.
+    if not (upgrade.is_resumed and upgrade.progress.has_allowed_writes):
+        yield from _cut_over_to_copy(upgrade) if is_logical else _upgrade_in_place(upgrade, plan)
+    # These replicas are started separately because any that lagged must be recloned, which can take a long time.
+    yield run_module_step(
+        "Start the other replicas with the upgraded data", upgrade.members, upgrade, "start", lead=False
+    )
+    yield steps.start_members("Wait for all replicas to start streaming", upgrade.members)
+
+    context = yield Stage("finish", {"version": upgrade.new_version, "reconfigures_backups": True})
+    # The new version needs statistics even if the backup has failed.
+    analyzed = [name for name in context.hosts if name == upgrade.primary and not is_logical]
+    name = "Collect the statistics that pg_upgrade does not transfer"
+    extensions = (
+        (yield run_module_step(name, analyzed, upgrade, "statistics")).get(upgrade.primary, {}).get("extensions")
+    )
+    _require_no_failed_hosts(context)
+    yield run_module_step("Record that the upgrade is complete", upgrade.members, upgrade, "done")
+    old_data_dir = upgrade.installations[upgrade.primary or upgrade.members[0]]["old"]["data_dir"]
+    yield OperatorMessage(
+        join_sentences(
+            f"The cluster {context.plan['name']} is now running PostgreSQL {upgrade.new_version}. The old data is kept in"
+            f" {old_data_dir} on each host until you delete it (-e upgrade_action=cleanup).",
+            extensions and f"Run ALTER EXTENSION NAME UPDATE for these outdated extensions: {extensions}",
+        )
+    )
+
+
+def _require_no_failed_hosts(context: Context) -> None:
+    """Keep the other hosts from recording the operation as complete without its backup."""
+    if context.failed_hosts:
+        raise OperationError(
+            f"The operation is unfinished because it failed on {', '.join(context.failed_hosts)}",
+            "Fix the error above, then rerun the playbook",
+        )
+
+
+def _plan_upgrade(context: Context, upgrade: Upgrade) -> Procedure:
+    """Report all blockers before any service is stopped. Return whether the upgrade is logical, and the primary's plan."""
+    members, requested = upgrade.members, upgrade.requested_method
+    rehearsers = context.list_group_hosts("backup")[:1] if upgrade.action == "upgrade" else []
+    rehearsals = yield steps.inspect_rehearsal(rehearsers, upgrade.installations[members[0]]["new"])
+    # This run holds the run lock, so no other playbook can still need its pause.
+    name = "Resume pools paused by an interrupted run"
+    yield steps.change_pool_state(name, upgrade.balancers, "resumed", keep_manual_pause=True)
+    expect = {"members": members, "maximum_lag": upgrade.options["upgrade_maximum_lag"]}
+    (health,) = (yield steps.query_patroni("Check replication health", members[:1], expect=expect)).values()
+    problems = preconditions.list_host_problems((yield steps.preview_pool_pause(upgrade.balancers)), "errors")
+    problems += [] if health["answered_by"] else health["errors"]
+
+    name = "Check the prerequisites for an in-place upgrade"
+    plans = yield run_module_step(name, [] if requested == stages.LOGICAL else members, upgrade, "plan")
+    in_place_problems = preconditions.list_host_problems(plans)
+    is_logical = requested == stages.LOGICAL or (requested == "auto" and bool(in_place_problems))
+    if is_logical:
+        name = "Check the prerequisites for upgrading with logical replication"
+        plans = yield run_module_step(name, members, upgrade, "plan", COPY_MODULE)
+    if method_problems := preconditions.list_host_problems(plans):
+        # If neither method is possible, report the reasons for both.
+        problems += dict.fromkeys([*in_place_problems, *method_problems])
+    # A logical copy needs no separate rehearsal.
+    unrehearsed = (
+        "" if is_logical else preconditions.find_rehearsal_problem(rehearsals, upgrade.options["upgrade_accept"])
+    )
+    if unrehearsed and not context.check_mode:
+        problems.append(unrehearsed)
+    if problems or not upgrade.primary:
+        raise OperationError(f"No services were stopped. {'; '.join(problems) or 'Patroni has no leader'}.")
+
+    plan = plans[upgrade.primary]["plan"]
+    yield OperatorMessage(
+        join_sentences(
+            preconditions.describe_logical_plan(upgrade, plan, in_place_problems)
+            if is_logical
+            else preconditions.describe_in_place_plan(upgrade, plan, unrehearsed),
+            not upgrade.balancers and "The balancer group is empty, so client connections will be dropped.",
+        )
+    )
+    return is_logical, plan
+
+
+def _build_logical_copy(context: Context, upgrade: Upgrade, plan: Values) -> Procedure:
+    """Replicate the cluster to the new version while it stays online. The modules skip the work that is done."""
+    primary = [upgrade.primary]
+    yield steps.enable_logical_replication(primary)
+    if plan.get("restarts"):
+        (cluster,) = (yield steps.wait_for_pending_restart(upgrade.members[:1], upgrade.primary)).values()
+        yield from primary_restart.restart_if_pending(context, cluster, "upgrade")
+    yield steps.stage_new_patroni_config(upgrade)
+    name = "Initialize the new cluster on the primary host"
+    (created,) = (yield run_module_step(name, primary, upgrade, "make", COPY_MODULE, plan=plan)).values()
+    create_standbys = steps.create_standbys(upgrade.replicas, upgrade, plan, created["state"]["system"])
+    yield create_standbys
+    yield run_module_step("Copy roles, schemas and rows", primary, upgrade, "copy", COPY_MODULE)
+    # The initial copy can take a long time. A standby that has fallen behind the retained WAL is rebuilt.
+    yield replace(create_standbys, name="Ensure that each standby is streaming")
+    if upgrade.action == "copy":
+        yield OperatorMessage(
+            f"The new PostgreSQL {upgrade.new_version} cluster has finished its initial sync and is replicating changes. To cut over,"
+            " rerun the playbook without upgrade_action. To discard the new cluster, use upgrade_action=rollback."
+        )
+    else:
+        name, seconds = "Compare the data in the old and new clusters", upgrade.options["upgrade_compare_seconds"]
+        yield run_module_step(name, primary, upgrade, "verify", COPY_MODULE, compare_seconds=seconds)
+
+
+def _cut_over_to_copy(upgrade: Upgrade) -> Procedure:
+    armed: Values = {}
+    try:
+        yield steps.suppress_alerts(upgrade.members)
+        yield (
+            steps.resume_earlier_pause(upgrade.balancers)
+            if upgrade.is_resumed
+            else steps.pause_patroni(upgrade.members)
+        )
+        armed = yield steps.start_pool_resume_timers(upgrade.balancers)
+        _require_all_balancers(upgrade, armed)
+        switched = (yield steps.switch_to_copy(upgrade.members, upgrade)).get(upgrade.primary, {})
+        position = switched.get("state", {}).get("position", "")
+        yield run_module_step(
+            "Stop the old version on the replicas", upgrade.replicas, upgrade, "stop", position=position
+        )
+        # If Patroni did not detect the standby in time, clients are still waiting for this replica.
+        yield run_module_step("Start the first replica on the new version", upgrade.replicas[:1], upgrade, "start")
+        name = "Allow client connections once a replica is streaming"
+        yield run_module_step(name, [upgrade.primary], upgrade, "open", wait_timeout=60)
+    except OperationError as error:
+        yield from _roll_back_after_error(
+            upgrade, error, f"the cluster is still running PostgreSQL {upgrade.old_version}"
+        )
+    finally:
+        yield steps.resume_pools(list(armed))
+    if switched.get("opened"):
+        yield OperatorMessage(f"Clients were paused for {switched['seconds']} seconds.")
+
+
+def _upgrade_in_place(upgrade: Upgrade, plan: Values) -> Procedure:
+    paused: Values = {}
+    try:
+        yield (
+            steps.resume_earlier_pause(upgrade.balancers)
+            if upgrade.is_resumed
+            else steps.stage_new_patroni_config(upgrade)
+        )
+        yield steps.initialize_new_cluster(upgrade.members, upgrade, plan)
+        yield steps.suppress_alerts(upgrade.members)
+        yield steps.pause_patroni([] if upgrade.is_resumed else upgrade.members)
+        paused = yield primary_restart.pause_pools(upgrade.balancers, "upgrade")
+        _require_all_balancers(upgrade, paused)
+        yield from _upgrade_data_directories(upgrade)
+    except OperationError as error:
+        yield from _roll_back_after_error(upgrade, error, f"PostgreSQL {upgrade.old_version} is running again")
+    finally:
+        yield steps.resume_pools(list(paused))
+
+
+def _require_all_balancers(upgrade: Upgrade, results: Values) -> None:
+    if missing := [name for name in upgrade.balancers if name not in results]:
+        raise OperationError(f"The pools on {', '.join(missing)} cannot be paused")
+
+
+def _upgrade_data_directories(upgrade: Upgrade) -> Procedure:
+    """Stop the old version, run pg_upgrade, and allow clients once a replica streams from the new primary."""
+    primary = upgrade.primary
+    (stopped,) = (yield run_module_step("Stop the primary", [primary], upgrade, "stop")).values()
+    results = yield steps.run_pg_upgrade(upgrade.members, upgrade, stopped["state"].get("position", ""))
+    if problem := results[primary].get("problem"):
+        raise OperationError(f"pg_upgrade: {problem}")
+    # Until the new version starts, the primary's old data is intact and can serve again.
+    if upgrade.is_replica_required and not UpgradeProgress.from_results(results).list_current_replicas(primary):
+        raise OperationError(
+            "No replica had received all WAL when the primary stopped, so every replica would have to be recloned",
+            f"Rerun the playbook when replication lag is lower, or {SKIP_REPLICA_WAIT}",
+        )
+    yield run_module_step("Start the new primary for replication only", [primary], upgrade, "start")
+    hosts = upgrade.members if upgrade.replicas else []
+    yield steps.include_task_file(
+        "Pass the primary's catalogs to the replicas", hosts, "read_catalogs", primary=primary
+    )
+    results = yield steps.link_replicas_and_reindex(upgrade.members, upgrade)
+    first_replica = UpgradeProgress.from_results(results).list_current_replicas(primary)[:1]
+    if upgrade.is_replica_required and not first_replica:
+        raise OperationError(
+            "All replicas must be recloned because their data files differ from those on the primary",
+            f"Rerun the playbook, or {SKIP_REPLICA_WAIT}",
+        )
+    # With a single fork, the primary would block waiting for a replica that has not been started.
+    if (yield VariableQuery("ansible_forks"))[primary] == 1:
+        yield run_module_step("Start the first replica early", first_replica, upgrade, "start")
+    yield steps.start_replica_and_allow_clients([primary, *first_replica], upgrade)
+
+
+def _roll_back_after_error(upgrade: Upgrade, error: OperationError, outcome: str) -> Procedure:
+    """Roll back on the members that respond, then raise OperationError."""
+    if not isinstance(error, StepError):
+        yield OperatorMessage(f"{str(error).removesuffix('.')}.")
+    results = yield steps.inspect_progress("Inspect the upgrade state", upgrade.members, defers_errors=True)
+    yield from _roll_back(upgrade, UpgradeProgress.from_results(results))
+    raise OperationError(f"Nothing was upgraded, and {outcome}", "Fix the error above, then rerun the playbook")
+
+
+def _roll_back_on_request(context: Context, upgrade: Upgrade) -> Procedure:
+    members, before = upgrade.members, upgrade.progress
+    if not (before.is_logical or any(map(stages.has_upgrade_record, before.records.values()))):
+        raise OperationError(f"No upgrade is in progress on {', '.join(members)}. Nothing was changed")
+    if context.check_mode:
+        return
+    yield Stage("change_version")
+    results = yield steps.inspect_progress("Inspect the upgrade state", members)
+    yield from _roll_back(upgrade, UpgradeProgress.from_results(results))
+    if upgrade.is_lossy_rollback:
+        name = "Discard the server parameters that PgBouncer has cached"
+        yield steps.change_pool_state(name, upgrade.balancers, "reconnected", renew=True)
+    if not before.is_logical:
+        return
+    # Removing a copy affects only the Patroni configuration. A version change also affects the backup configuration.
+    variables = {"version": upgrade.old_version, "reconfigures_backups": before.has_stopped_old_version}
+    _require_no_failed_hosts((yield Stage("finish", variables)))
+    # The record is kept until the hosts and the stanza have the old version again, so that a rerun can complete that.
+    if upgrade.is_lossy_rollback:
+        yield run_module_step("Record that the rollback is complete", members, upgrade, "forget")
+
+
+def _roll_back(upgrade: Upgrade, progress: UpgradeProgress) -> Procedure:
+    """Return to the old version from any stage before clients have written, or from a logical upgrade until its cleanup."""
+    members, restarts = list(progress.records), progress.has_stopped_old_version
+    leader = progress.choose_rollback_leader(upgrade.primary, upgrade.patroni_leader)
+    preconditions.require_safe_rollback(progress, leader, upgrade.options["upgrade_accept"])
+    if restarts:
+        yield from _restart_old_version(upgrade, progress, leader)
+    else:
+        yield steps.resume_patroni(members)
+    # After a failed cutover, an unmodified copy is kept for the next attempt.
+    if progress.is_logical and not restarts and upgrade.action != "rollback":
+        return
+    if progress.is_logical:
+        source = leader if restarts else upgrade.primary
+        yield steps.disable_logical_replication([name for name in members if name == source], upgrade)
+    if not upgrade.is_lossy_rollback:
+        yield run_module_step("Clear the upgrade state", members, upgrade, "forget")
+
+
+def _restart_old_version(upgrade: Upgrade, progress: UpgradeProgress, leader: str) -> Procedure:
+    members, last = list(progress.records), upgrade.patroni_leader or upgrade.primary
+    to_restore = [name for name in members if name not in progress.find_rolled_back_members()]
+    yield steps.suppress_alerts(members)
+    # The primary stops last. A replica that took over would accept writes, which the rollback would discard.
+    yield steps.stop_members("Stop the replicas", [name for name in to_restore if name != last])
+    yield steps.stop_members("Stop the primary", [name for name in to_restore if name == last])
+    # A completed upgrade has deleted the old configuration.
+    finished = [name for name in members if stages.has_reached_stage(progress.records[name], stages.DONE)]
+    name = "Write the Patroni configuration for the old version"
+    yield steps.include_task_file(
+        name, finished, "write_patroni_config", version=upgrade.old_version, file="config.before.yml"
+    )
+    yield steps.restore_old_data(to_restore, upgrade, leader)
+    yield steps.start_members("Start the leader", [leader])
+    yield steps.set_current_passwords([leader] if upgrade.is_lossy_rollback else [])
+    yield steps.start_members("Start the replicas", [name for name in members if name != leader])
