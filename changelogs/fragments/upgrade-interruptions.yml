@@ -10,3 +10,5 @@ bugfixes:
     rollback discards.
   - upgrade_postgresql playbook - rerunning an interrupted rollback no longer stops and restores members that already run the old version.
     After a failover between the two runs, this deleted the primary's data and lost acknowledged writes.
+  - upgrade_postgresql playbook - a rerun no longer resumes the upgrade with the outdated data of a member that was unreachable during an
+    automatic rollback. The playbook also no longer rolls back without an unreachable primary that may have accepted writes.

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.errors import OperationError
-from support.operation_simulator import KILL, Fault, Killed
+from support.operation_simulator import FAILURE, KILL, UNREACHABLE, Fault, Killed
 from support.simulated_cluster import NEW, OLD
 from support.simulations.upgrade_postgresql import Hosts
 
@@ -80,6 +80,22 @@ def test_killed_upgrade_rolls_back_until_clients_can_write(method: str) -> None:
         hosts.assert_running(version)
         outcomes.add(version)
     assert outcomes == {OLD, NEW}
+
+
+@pytest.mark.parametrize("kind", [FAILURE, UNREACHABLE])
+def test_failed_logical_upgrade_is_safe_and_resumes(kind: str) -> None:
+    """tests/unit/operations/test_interruptions.py does the same for the default method."""
+    uninterrupted = Hosts()
+    uninterrupted.run(upgrade_method="logical")
+    for position in range(uninterrupted.position):
+        hosts = Hosts()
+        hosts.options = {**hosts.options, "upgrade_method": "logical"}
+        with pytest.raises(OperationError):
+            hosts.run(Fault(kind, position))
+        print(f"{kind} in {uninterrupted.calls[position][1].name} on {uninterrupted.calls[position][2]}")
+        hosts.assert_safe(kind)
+        hosts.rerun()
+        hosts.assert_complete()
 
 
 def kill_rollbacks(method: str) -> Iterator[Hosts]:

@@ -193,12 +193,19 @@ class Hosts(SimulatedTasks):
                 patch.setattr(switchover, "read_api_urls", self._switch_replicas)
                 super().run(fault, check_mode=check_mode, **options)
         except Killed:
-            self._expire_pool_timers()
+            self.expire_pool_timers()
             raise
 
     def rerun(self) -> None:
-        self._expire_pool_timers()
-        self.run()
+        self.expire_pool_timers()
+        try:
+            self.run()
+        except OperationError as error:
+            if "A rollback was interrupted" not in str(error):
+                raise
+            self.run(upgrade_action="rollback")
+            self.assert_running(OLD)
+            self.run()
 
     def assert_safe(self, fault: str) -> None:
         """A server that accepts writes has every acknowledged row, and a failed step leaves such a server."""
@@ -242,7 +249,7 @@ class Hosts(SimulatedTasks):
             super().allow_interruption()
         self.changes.append(change)
 
-    def _expire_pool_timers(self) -> None:
+    def expire_pool_timers(self) -> None:
         """Clients return to whichever server admits them."""
         self.cluster.paused_pools.clear()
         self.cluster.advance()

@@ -16,7 +16,7 @@ from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations.up
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations.upgrade_postgresql.state import (
     UpgradeProgress,
 )
-from support.operation_simulator import KILL, Fault, Killed
+from support.operation_simulator import KILL, UNREACHABLE, Fault, Killed
 from support.simulated_cluster import HOSTS, NEW, OLD
 from support.simulated_machine import PLAN
 from support.simulations.upgrade_postgresql import Hosts
@@ -261,6 +261,26 @@ def test_interrupted_rollback_allows_no_other_action(action: str) -> None:
     with pytest.raises(OperationError, match="A rollback was interrupted"):
         hosts.run(upgrade_action=action)
     assert hosts.changes == []
+
+
+@pytest.mark.parametrize("host", ["db1", "db2"], ids=["primary", "replica"])
+def test_upgrade_does_not_resume_on_a_member_that_missed_the_rollback(host: str) -> None:
+    hosts = interrupt("Create the replica data directories and rebuild collation-dependent indexes", host, UNREACHABLE)
+    hosts.expire_pool_timers()
+    with pytest.raises(OperationError, match="A rollback was interrupted"):
+        hosts.run()
+    hosts.run(upgrade_action="rollback")
+    assert dict(hosts.list_steps())["Restore the old data directory"] == [host]
+    hosts.assert_running(OLD)
+
+
+def test_cutover_is_not_rolled_back_without_a_primary_that_may_have_accepted_writes() -> None:
+    hosts = interrupt(
+        "Allow client connections once a replica is streaming", "db1", UNREACHABLE, upgrade_method="logical"
+    )
+    assert not any("rmtree" in change for change in hosts.changes)
+    hosts.rerun()
+    hosts.assert_running(NEW)
 
 
 @pytest.mark.parametrize("method", METHODS)

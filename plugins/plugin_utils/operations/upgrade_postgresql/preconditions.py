@@ -44,7 +44,7 @@ def require_valid_options(context: Context) -> None:
 
 def require_no_interrupted_rollback(progress: UpgradeProgress) -> None:
     """Raise OperationError if the old data is the only data, which a cleanup would delete."""
-    if any("rolling_back" in record for record in progress.records.values()):
+    if progress.has_unfinished_rollback:
         raise OperationError(
             "Nothing was changed. A rollback was interrupted",
             "Complete it with -e upgrade_action=rollback and the same upgrade_accept",

@@ -221,7 +221,7 @@ def _cut_over_to_copy(upgrade: Upgrade) -> Procedure:
         yield run_module_step(name, [upgrade.primary], upgrade, "open", wait_timeout=60)
     except OperationError as error:
         yield from _roll_back_after_error(
-            upgrade, error, f"the cluster is still running PostgreSQL {upgrade.old_version}"
+            upgrade, error, f"the cluster is still running PostgreSQL {upgrade.old_version}", may_be_open=True
         )
     finally:
         yield steps.resume_pools(list(armed))
@@ -231,6 +231,7 @@ def _cut_over_to_copy(upgrade: Upgrade) -> Procedure:
 
 def _upgrade_in_place(upgrade: Upgrade, plan: Values) -> Procedure:
     paused: Values = {}
+    may_be_open = False
     try:
         yield (
             steps.resume_earlier_pause(upgrade.balancers)
@@ -242,9 +243,13 @@ def _upgrade_in_place(upgrade: Upgrade, plan: Values) -> Procedure:
         yield steps.pause_patroni([] if upgrade.is_resumed else upgrade.members)
         paused = yield primary_restart.pause_pools(upgrade.balancers, "upgrade")
         _require_all_balancers(upgrade, paused)
-        yield from _upgrade_data_directories(upgrade)
+        first_replica = yield from _upgrade_data_directories(upgrade)
+        may_be_open = True
+        yield steps.start_replica_and_allow_clients([upgrade.primary, *first_replica], upgrade)
     except OperationError as error:
-        yield from _roll_back_after_error(upgrade, error, f"PostgreSQL {upgrade.old_version} is running again")
+        yield from _roll_back_after_error(
+            upgrade, error, f"PostgreSQL {upgrade.old_version} is running again", may_be_open
+        )
     finally:
         yield steps.resume_pools(list(paused))
 
@@ -255,7 +260,7 @@ def _require_all_balancers(upgrade: Upgrade, results: Values) -> None:
 
 
 def _upgrade_data_directories(upgrade: Upgrade) -> Procedure:
-    """Stop the old version, run pg_upgrade, and allow clients once a replica streams from the new primary."""
+    """Stop the old version, run pg_upgrade and start the new primary. Return the replica to start first in a list, if there is one."""
     primary = upgrade.primary
     (stopped,) = (yield run_module_step("Stop the primary", [primary], upgrade, "stop")).values()
     results = yield steps.run_pg_upgrade(upgrade.members, upgrade, stopped["state"].get("position", ""))
@@ -282,15 +287,21 @@ def _upgrade_data_directories(upgrade: Upgrade) -> Procedure:
     # With a single fork, the primary would block waiting for a replica that has not been started.
     if (yield VariableQuery("ansible_forks"))[primary] == 1:
         yield run_module_step("Start the first replica early", first_replica, upgrade, "start")
-    yield steps.start_replica_and_allow_clients([primary, *first_replica], upgrade)
+    return first_replica
 
 
-def _roll_back_after_error(upgrade: Upgrade, error: OperationError, outcome: str) -> Procedure:
-    """Roll back on the members that respond, then raise OperationError."""
+def _roll_back_after_error(upgrade: Upgrade, error: OperationError, outcome: str, may_be_open: bool) -> Procedure:
+    """Roll back on the members that respond, then raise OperationError. With may_be_open, the primary may have allowed clients."""
     if not isinstance(error, StepError):
         yield OperatorMessage(f"{str(error).removesuffix('.')}.")
     results = yield steps.inspect_progress("Inspect the upgrade state", upgrade.members, defers_errors=True)
-    yield from _roll_back(upgrade, UpgradeProgress.from_results(results))
+    progress = UpgradeProgress.from_results(results)
+    if not results or (may_be_open and progress.has_stopped_old_version and upgrade.primary not in results):
+        raise OperationError(
+            f"The upgrade was not rolled back because {upgrade.primary} is unreachable and may have accepted writes",
+            "Rerun the playbook when the host is reachable",
+        )
+    yield from _roll_back(upgrade, progress)
     raise OperationError(f"Nothing was upgraded, and {outcome}", "Fix the error above, then rerun the playbook")
 
 
@@ -325,8 +336,8 @@ def _roll_back(upgrade: Upgrade, progress: UpgradeProgress) -> Procedure:
         yield from _restart_old_version(upgrade, progress, leader)
     else:
         yield steps.resume_patroni(members)
-    # After a failed cutover, an unmodified copy is kept for the next attempt.
-    if progress.is_logical and not restarts and upgrade.action != "rollback":
+    # After a failed cutover, an unmodified copy is kept for the next attempt, unless Patroni may have to replace its source.
+    if progress.is_logical and not restarts and upgrade.action != "rollback" and upgrade.primary in members:
         return
     if progress.is_logical:
         source = leader if restarts else upgrade.primary

@@ -47,6 +47,13 @@ class UpgradeProgress:
         return {name: record for name, record in self.records.items() if stages.is_upgrading(record)}
 
     @property
+    def has_unfinished_rollback(self) -> bool:
+        """Whether a rollback was interrupted, or has missed a stopped member that was unreachable."""
+        # No member stops before all have a record, so a missing one was deleted by a rollback.
+        has_missed_member = self.stopped_records and not all(self.records.values()) and not self.has_allowed_writes
+        return bool(has_missed_member) or any("rolling_back" in record for record in self.records.values())
+
+    @property
     def pending_copy_records(self) -> list[Values]:
         """The records of a logical copy whose upgrade is not finished."""
         return list(filter(stages.is_logical_upgrade, filter(stages.has_upgrade_record, self.records.values())))
@@ -68,7 +75,7 @@ class UpgradeProgress:
         """
         restored = {name: record["restored_as"] for name, record in self.records.items() if "restored_as" in record}
         # The last step of a rollback deletes the records.
-        finished = {name: "" for name, record in self.records.items() if restored and not record}
+        finished = {name: "" for name, record in self.records.items() if self.has_unfinished_rollback and not record}
         # No member can start before the leader has registered the old cluster in etcd.
         return restored | finished if finished or "leader" in restored.values() else {}
 
