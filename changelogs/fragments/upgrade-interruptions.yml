@@ -12,3 +12,5 @@ bugfixes:
     After a failover between the two runs, this deleted the primary's data and lost acknowledged writes.
   - upgrade_postgresql playbook - a rerun no longer resumes the upgrade with the outdated data of a member that was unreachable during an
     automatic rollback. The playbook also no longer rolls back without an unreachable primary that may have accepted writes.
+  - upgrade_postgresql playbook - ``upgrade_action=cleanup`` now deletes nothing until every member has finished the upgrade. After a partial
+    cleanup, a rerun of the upgrade could delete the primary's new data directory.

@@ -283,6 +283,15 @@ def test_cutover_is_not_rolled_back_without_a_primary_that_may_have_accepted_wri
     hosts.assert_running(NEW)
 
 
+def test_cleanup_waits_until_every_member_has_finished_the_upgrade() -> None:
+    hosts = interrupt("Record that the upgrade is complete", "db2")
+    with pytest.raises(OperationError, match="The upgrade to PostgreSQL 17 is incomplete"):
+        hosts.run(upgrade_action="cleanup")
+    assert hosts.changes == []
+    hosts.run()
+    hosts.assert_running(NEW)
+
+
 @pytest.mark.parametrize("method", METHODS)
 def test_cleanup_deletes_only_the_old_data(method: str) -> None:
     hosts = Hosts()

@@ -34,6 +34,9 @@ def run(context: Context) -> Procedure:
     upgrade = Upgrade(context.options, members, context.list_group_hosts("balancer"), progress, installations, {})
 
     if action == "cleanup":
+        # A rerun would take a member that has deleted its record for one that still needs the upgrade.
+        for record in progress.records.values():
+            stages.require_upgrade_finished(record)
         with_record = [name for name in members if progress.records[name]]
         yield run_module_step("Delete the old data", with_record, upgrade, "cleanup")
     elif action == "rehearse":
