@@ -60,6 +60,14 @@ options:
     description: Name of the Patroni systemd unit. Set to an empty string if there is none.
     type: str
     default: patroni.service
+  lead:
+    description: Whether this host acts as the primary.
+    type: bool
+    default: false
+  plan:
+    description: The plan that O(step=plan) returned on the primary, for the step that creates the new cluster.
+    type: dict
+    default: {}
   accept:
     description: Problems to ignore, each identified by the keyword shown in its error message.
     type: list

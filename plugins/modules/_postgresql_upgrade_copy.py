@@ -3,11 +3,7 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Run the steps of a PostgreSQL major upgrade using logical replication.
-
-The `verify` step returns the number of tables that concurrent writes or the time limit kept it from verifying (`busy`). The `switch` step
-returns `opened` as false if no replica streamed in time; _postgresql_upgrade must then allow connections.
-"""
+"""Run the steps of a PostgreSQL major upgrade using logical replication."""
 
 from __future__ import annotations
 
@@ -16,36 +12,14 @@ module: _postgresql_upgrade_copy
 short_description: Upgrade a running PostgreSQL cluster using logical replication
 author: The holdfast.persistence authors (@holdfast)
 description:
-  - Each call runs one step of C(upgrade_postgresql.yml) with C(upgrade_method=logical). Completed steps are skipped, so an interrupted
-    upgrade can be resumed. M(holdfast.persistence._postgresql_upgrade) handles the steps after the cutover.
-  - The new cluster runs alongside the old server on the primary host and has standbys on the other hosts. Logical replication keeps it in
-    sync. Downtime is limited to the cutover and does not depend on the data size.
-  - This method also works in some cases where C(pg_upgrade) fails, for example when the target version was released before the minor
-    version currently running. The old data is left intact.
+  - Runs one step of C(upgrade_postgresql.yml) with C(upgrade_method=logical) unless it is already complete.
+    M(holdfast.persistence._postgresql_upgrade) handles the steps after the cutover.
 options:
   step:
-    description:
-      - V(plan) reports upgrade blockers. If O(lead) is set, it also checks the old and new PostgreSQL installations and runs a test restore
-        of the schemas into an empty cluster.
-      - V(make) creates and starts the new, empty cluster on the primary host. If O(source) is set, it creates a standby on another host
-        instead.
-      - V(copy) copies roles, schemas and rows, builds indexes and collects statistics. This can take hours but causes no downtime.
-      - V(verify) compares the schemas and tables of the old and new clusters, and tests the DDL that will run at cutover. This step must
-        run before V(switch).
-      - V(switch) pauses client traffic, applies the remaining changes, stops the old server and starts Patroni as the leader of the new
-        cluster. On replicas (O(lead=false)), this step stops Patroni as soon as the old primary shuts down.
-      - V(tidy) removes the upgrade's replication objects from the old server after that server becomes the primary again.
+    description: The step to run. See C(STEPS) in the module. V(verify) must run before V(switch).
     type: str
     choices: [plan, make, copy, verify, switch, tidy]
     required: true
-  lead:
-    description: Whether this host is the primary.
-    type: bool
-    default: false
-  plan:
-    description: The plan returned by O(step=plan) on the primary. Used by O(step=make).
-    type: dict
-    default: {}
   target_port:
     description: Temporary port used by the new servers until cutover.
     type: int
@@ -92,15 +66,11 @@ EXAMPLES = r"""
 # Private module.
 """
 
-import os
 from collections.abc import Mapping
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
 
-from ..module_utils.errors import OperationError
-from ..module_utils.etcd.client import EtcdError
-from ..module_utils.patroni.rest import PatroniError
 from ..module_utils.pgbouncer.remote_pools import POOLS_OPTION, connect_remote_pools
 from ..module_utils.postgresql_upgrade import stages
 from ..module_utils.postgresql_upgrade.host import UpgradeHost
@@ -110,84 +80,55 @@ from ..module_utils.postgresql_upgrade.logical.replication_objects import Replic
 from ..module_utils.postgresql_upgrade.logical.switchover import LogicalSwitchover, stop_replica_patroni
 from ..module_utils.postgresql_upgrade.logical.target_server import TargetPrimary, TargetServer
 from ..module_utils.postgresql_upgrade.logical.verification import verify_replicated_data
-from ..module_utils.postgresql_upgrade.options import (
-    build_argument_spec,
-    build_common_step_result,
-    choose_job_count,
-    lock_host_for_upgrade,
-)
+from ..module_utils.postgresql_upgrade.step_runner import Steps, build_argument_spec, report_plan, run_upgrade_step
 
-ANSWER_SECONDS = 5.0
+CONSOLE_TIMEOUT_SECONDS = 5.0
 
 
-class UpgradeSteps:
-    """One method per mutating step. Each returns any additional result fields."""
-
-    def __init__(self, params: Mapping[str, Any], host: UpgradeHost) -> None:
-        self._params, self._host = params, host
-        self._target = TargetServer(host, params["target_port"])
-
-    def make(self) -> dict[str, Any]:
-        """Create and start an empty copy or its standby. Raises OperationError, OSError."""
-        source = TargetPrimary(**self._params["source"]) if self._params["source"] else None
-        return {"changed": self._target.create(self._params["plan"], source)}
-
-    def copy(self) -> dict[str, Any]:
-        """Copy all databases. Raises OperationError, OSError."""
-        return {"changed": InitialSync(self._target, choose_job_count(self._params)).copy_databases()}
-
-    def verify(self) -> dict[str, Any]:
-        """Verify the copy against the old server. Raises OperationError, OSError."""
-        return {"busy": verify_replicated_data(self._target, self._params["compare_seconds"])}
-
-    def switch(self) -> dict[str, Any]:
-        """Cut over on the primary, or stop Patroni on a replica. Raises OperationError, OSError, EtcdError, PatroniError."""
-        if not self._params["lead"]:
-            stop_replica_patroni(self._target, self._params["wait_timeout"])
-            return {}
-        pools = self._params["pools"]
-        rest = self._target.member["restapi"]
-        found = connect_remote_pools(pools, rest["cafile"], rest["certfile"], ANSWER_SECONDS) if pools else None
-        seconds = pools["pause_timeout"] if pools else 0.0
-        return LogicalSwitchover(
-            self._target, self._params["config_file"], found, seconds, self._params["replica"]
-        ).run()
-
-    def tidy(self) -> None:
-        """Remove the upgrade's replication objects from the old server. Raises OperationError."""
-        if self._host.new.has_data_directory:
-            self._host.new.stop()
-        ReplicationObjects(self._host.old, self._host.state.get("system", "")).drop_in_all_databases()
-
-
-def plan_upgrade(host: UpgradeHost, params: Mapping[str, Any]) -> dict[str, Any]:
+def report_copy_plan(host: UpgradeHost, params: Mapping[str, Any]) -> dict[str, Any]:
     """Return the upgrade blockers and, on the primary, the plan. Raises OperationError, OSError."""
-    size = (
-        int(host.old.query(queries.SIZE)) if host.old.has_data_directory and not stages.is_upgrading(host.state) else 0
-    )
-    found: dict[str, Any] = {"problems": host.find_blockers(prerequisites.estimate_disk_space(size))}
-    if params["lead"]:
-        installed = os.path.exists(os.path.join(host.new.bin_dir, "initdb"))
-        planned = (
-            planning.plan_upgrade(host.old, host.new, params["accept"], choose_job_count(params)).to_dict()
-            if installed
-            else {}
-        )
-        found = {"problems": [*found["problems"], *planned.pop("problems", [])], "plan": planned}
-    return found
+    is_running = host.old.has_data_directory and not stages.is_upgrading(host.state)
+    size = int(host.old.query(queries.SIZE)) if is_running else 0
+    return report_plan(host, params, planning.plan_upgrade, prerequisites.estimate_disk_space(size))
 
 
-def run(module: AnsibleModule) -> dict[str, Any]:
-    """Run the requested step if it is still pending, except in check mode. Raises OperationError, OSError, EtcdError, PatroniError."""
-    params, name = module.params, module.params["step"]
-    with lock_host_for_upgrade(params) as host:
-        if name == "plan":
-            return {"changed": False, **build_common_step_result(host.state), **plan_upgrade(host, params)}
-        is_pending = stages.is_step_pending(name, host.state)
-        result = {"changed": is_pending}
-        if is_pending and not module.check_mode:
-            result.update(getattr(UpgradeSteps(params, host), name)() or {})
-        return {**result, **build_common_step_result(host.state)}
+def create_target_server(host: UpgradeHost, params: Mapping[str, Any]) -> dict[str, Any]:
+    """Create and start an empty copy or its standby. Raises OperationError, OSError."""
+    source = TargetPrimary(**params["source"]) if params["source"] else None
+    return {"changed": TargetServer(host, params["target_port"]).create(params["plan"], source)}
+
+
+def switch_to_copy(host: UpgradeHost, params: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Cut over on the primary, or stop Patroni on a replica. Raises OperationError, OSError, EtcdError, PatroniError.
+
+    The primary returns `opened` as false if no replica streamed in time. _postgresql_upgrade must then allow connections.
+    """
+    target, pools = TargetServer(host, params["target_port"]), params["pools"]
+    if not params["lead"]:
+        stop_replica_patroni(target, params["wait_timeout"])
+        return {}
+    rest = target.member["restapi"]
+    consoles = connect_remote_pools(pools, rest["cafile"], rest["certfile"], CONSOLE_TIMEOUT_SECONDS) if pools else None
+    return LogicalSwitchover(target, consoles, pools["pause_timeout"] if pools else 0.0, params["replica"]).run()
+
+
+def drop_replication_objects(host: UpgradeHost, _params: Mapping[str, Any]) -> None:
+    """Remove the upgrade's replication objects from the old server, once it is the primary again. Raises OperationError."""
+    if host.new.has_data_directory:
+        host.new.stop()
+    ReplicationObjects(host.old, host.state.get("system", "")).drop_in_all_databases()
+
+
+STEPS: Steps = {
+    "plan": report_copy_plan,
+    "make": create_target_server,
+    "copy": lambda host, params: {"changed": InitialSync(TargetServer(host, params["target_port"])).copy_databases()},
+    "verify": lambda host, params: verify_replicated_data(
+        TargetServer(host, params["target_port"]), params["compare_seconds"]
+    ),
+    "switch": switch_to_copy,
+    "tidy": drop_replication_objects,
+}
 
 
 def main() -> None:
@@ -198,23 +139,15 @@ def main() -> None:
         "port": {"type": "int", "default": 5432},
         "system": {"type": "str", "required": True},
     }
-    module = AnsibleModule(
-        argument_spec=build_argument_spec(
-            step={"type": "str", "required": True, "choices": ["plan", "make", "copy", "verify", "switch", "tidy"]},
-            lead={"type": "bool", "default": False},
-            plan={"type": "dict", "default": {}},
-            target_port={"type": "int", "default": 15432},
-            source={"type": "dict", "options": source},
-            compare_seconds={"type": "float", "default": 60},
-            wait_timeout={"type": "float", "default": 30},
-            pools=POOLS_OPTION,
-        ),
-        supports_check_mode=True,
+    argument_spec = build_argument_spec(
+        step={"type": "str", "required": True, "choices": list(STEPS)},
+        target_port={"type": "int", "default": 15432},
+        source={"type": "dict", "options": source},
+        compare_seconds={"type": "float", "default": 60},
+        wait_timeout={"type": "float", "default": 30},
+        pools=POOLS_OPTION,
     )
-    try:
-        module.exit_json(**run(module))
-    except (OperationError, OSError, EtcdError, PatroniError) as error:
-        module.fail_json(msg=f"Upgrade step '{module.params['step']}' failed: {str(error).rstrip('.')}.")
+    run_upgrade_step(AnsibleModule(argument_spec=argument_spec, supports_check_mode=True), STEPS)
 
 
 if __name__ == "__main__":

@@ -13,15 +13,9 @@ short_description: Rehearse a PostgreSQL major upgrade using the latest backup
 author: The holdfast.persistence authors (@holdfast)
 description:
   - Restores the latest physical backup to an isolated instance on this host, upgrades it with C(pg_upgrade), and then deletes the instance.
-  - The rehearsal provides an estimate of how long the actual upgrade will take. It requires a host that the C(backup) role has configured
-    for restore drills, with enough disk space for the restored backup.
   - The result is stored with the restore drill results. An interrupted rehearsal is recorded as failed.
+  - In check mode, only returns a C(problem) unless the last rehearsal succeeded and is less than 24 hours old.
 options:
-  step:
-    description: V(rehearse) runs a rehearsal. V(inspect) only reports whether the last one succeeded and is less than 24 hours old.
-    type: str
-    choices: [rehearse, inspect]
-    default: rehearse
   version:
     description: Target major version.
     type: int
@@ -44,10 +38,6 @@ options:
         description: SQL query that returns a single boolean value.
         type: str
         required: true
-  timeout:
-    description: Maximum number of seconds to wait for recovery to complete.
-    type: int
-    default: 86400
 """
 
 EXAMPLES = r"""
@@ -71,9 +61,10 @@ from ..module_utils.postgresql_upgrade.server import PostgresServer
 
 # Distinct from the port used by restore drills.
 PORT = 5435
+RECOVERY_SECONDS = 86400
 
 
-def check_past_rehearsals(version: int) -> dict[str, Any]:
+def inspect_last_rehearsal(version: int) -> dict[str, Any]:
     """Check previous rehearsal results. A host without backup jobs has none. Raises OperationError."""
     found, _unreadable = (
         store.read_verifications(contexts.load_backup_context().backup_dir)
@@ -83,7 +74,9 @@ def check_past_rehearsals(version: int) -> dict[str, Any]:
     return {"problem": verification.find_upgrade_drill_problem(found, version, clock.get_utc_time().timestamp())}
 
 
-def record_result(context: BackupContext, label: str, version: int, problem: str, stop: float | None = None) -> None:
+def record_rehearsal_result(
+    context: BackupContext, label: str, version: int, problem: str, stop: float | None = None
+) -> None:
     """Record the rehearsal result for a backup. stop is the estimated downtime in seconds. Raises OperationError, OSError."""
     verdict, checks = "failed" if problem else "proved", (verification.DrillCheck("upgrade", not problem, problem),)
     name = verification.format_upgrade_drill_name(version)
@@ -98,7 +91,7 @@ def restore_and_upgrade(context: BackupContext, arguments: list[str], params: di
     """Restore a backup with the given pgBackRest arguments and upgrade it. Raises OperationError, OSError."""
     parent = os.path.join(context.backup_dir, service_user.SERVERS_DIRECTORY)
     with temporary_instance.restore_instance(
-        context, arguments, parent=parent, port=PORT, timeout=params["timeout"]
+        context, arguments, parent=parent, port=PORT, timeout=RECOVERY_SECONDS
     ) as found:
         where = (temporary_instance.USER, found.directory, found.port)
         version = int(found.client.fetch_value("SHOW server_version_num")) // 10000
@@ -109,7 +102,7 @@ def restore_and_upgrade(context: BackupContext, arguments: list[str], params: di
         return rehearse_upgrade(old, new, params["probes"], os.cpu_count() or 1)
 
 
-def run(context: BackupContext, params: dict[str, Any]) -> dict[str, Any]:
+def rehearse_latest_backup(context: BackupContext, params: dict[str, Any]) -> dict[str, Any]:
     """Rehearse the upgrade on the latest backup, then record and return the result. Raises OperationError, OSError."""
     own = [item for item in context.require_config_section("pgbackrest")["repositories"] if item["own"]]
     if not own:
@@ -120,7 +113,7 @@ def run(context: BackupContext, params: dict[str, Any]) -> dict[str, Any]:
     )
     if backup is None:
         raise OperationError(f"repository {own[0]['name']} has no backup", "Run backup.yml to create one.")
-    record = partial(record_result, context, backup.label, params["version"])
+    record = partial(record_rehearsal_result, context, backup.label, params["version"])
     with contexts.hold_host_lock("drill", 60, "an upgrade rehearsal"):
         record("the rehearsal did not complete")
         try:
@@ -129,7 +122,7 @@ def run(context: BackupContext, params: dict[str, Any]) -> dict[str, Any]:
             record(str(error))
             raise
         record("", round(done.downtime, 1))
-    seconds = {"upgrade": round(done.upgrade, 1), "sort": round(done.sort, 1), "stop": round(done.downtime, 1)}
+    seconds = {"sort": round(done.sort, 1), "stop": round(done.downtime, 1)}
     return {"backup": backup.label, "seconds": seconds, "indexes": done.indexes}
 
 
@@ -138,18 +131,16 @@ def main() -> None:
     probe = {"database": {"type": "str", "default": "postgres"}, "query": {"type": "str", "required": True}}
     module = AnsibleModule(
         argument_spec={
-            "step": {"type": "str", "choices": ["rehearse", "inspect"], "default": "rehearse"},
             "version": {"type": "int", "required": True},
             "bin_dir": {"type": "path", "required": True},
             "probes": {"type": "list", "elements": "dict", "default": [], "options": probe},
-            "timeout": {"type": "int", "default": 86400},
         },
         supports_check_mode=True,
     )
     try:
-        if module.check_mode or module.params["step"] == "inspect":
-            module.exit_json(changed=False, **check_past_rehearsals(module.params["version"]))
-        module.exit_json(changed=True, **run(contexts.load_backup_context(), module.params))
+        if module.check_mode:
+            module.exit_json(changed=False, **inspect_last_rehearsal(module.params["version"]))
+        module.exit_json(changed=True, **rehearse_latest_backup(contexts.load_backup_context(), module.params))
     except (OperationError, OSError) as error:
         module.fail_json(msg=f"The upgrade rehearsal failed or could not run (the cluster was not changed): {error}")
 

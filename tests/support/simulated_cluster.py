@@ -151,8 +151,7 @@ class Cluster(Storage):
         # The version that committed each row.
         self.acknowledged: dict[int, int] = {}
         (root / str(NEW)).mkdir()
-        for program in ("initdb", "pg_upgrade"):
-            (root / str(NEW) / program).touch()
+        (root / str(NEW) / "initdb").touch()
         for host in HOSTS:
             self.create(host, OLD, "old")
             self.move_wal(host, OLD)

@@ -10,6 +10,7 @@ import os
 import shutil
 from collections.abc import Callable, Sequence
 from concurrent.futures import Executor, Future
+from dataclasses import make_dataclass
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -53,6 +54,7 @@ PLAN = {
     "copying": 1,
     "stop": 1,
 }
+PLAN_RESULT = make_dataclass("Plan", PLAN)(**PLAN)
 
 
 class InlineExecutor(Executor):
@@ -196,11 +198,11 @@ class Machine:
         value = next((answer for part, answer in answers.items() if part in text), [])
         return [] if text == queries.SEQUENCES else [(value,)]
 
-    def wait_for_replica(self, *_arguments: Any, **_options: Any) -> None:
+    def wait_for_replica(self, _host: Any, replica: str, _seconds: float) -> None:
         """Raise OperationError unless a replica streams from the new version."""
         cluster = self.cluster
         replicas = [one for one in cluster.servers.values() if one.version == NEW and not one.is_primary]
-        if not any(one.port == PORT or not self._slow_standbys for one in replicas):
+        if replica != "none" and not any(one.port == PORT or not self._slow_standbys for one in replicas):
             raise OperationError("No replica is streaming")
 
 
@@ -244,11 +246,11 @@ def replace_sql(patch: pytest.MonkeyPatch, machine: Machine) -> None:
         verification.VerificationResult("1", {"orderdb": "1"}, 1, {"orderdb": ""}, ()).write(target.host)
 
     for module in (planning, copy_planning):
-        patch.setattr(module, "plan_upgrade", lambda *_arguments: SimpleNamespace(to_dict=PLAN.copy))
+        patch.setattr(module, "plan_upgrade", lambda *_arguments: PLAN_RESULT)
     patch.setattr(
         _postgresql_upgrade_copy,
         "InitialSync",
-        lambda target, _jobs: SimpleNamespace(copy_databases=lambda: copy(target)),
+        lambda target: SimpleNamespace(copy_databases=lambda: copy(target)),
     )
     patch.setattr(_postgresql_upgrade_copy, "verify_replicated_data", verify)
     patch.setattr(

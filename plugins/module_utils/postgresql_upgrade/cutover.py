@@ -7,7 +7,7 @@ import contextlib
 import math
 import os
 import shutil
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 
 from ansible.module_utils.common.yaml import yaml_dump, yaml_load
 
@@ -31,18 +31,33 @@ QUIET_POLLS = 4
 QUIET_POLL_SECONDS = 0.03
 
 
-def point_patroni_at_new_data(host: UpgradeHost, config_file: str, *, lead: bool) -> None:
+def start_new_version(host: UpgradeHost, *, lead: bool) -> None:
+    """Start Patroni on the new data. If lead is true, clients are blocked. Raises OperationError, OSError, EtcdError."""
+    if not stages.has_reached_stage(host.state, stages.STARTED):
+        if stages.is_logical_upgrade(host.state):
+            if not stages.has_reached_stage(host.state, stages.STOPPED):
+                # An interrupted run did not stop the old server, so it may be missing WAL.
+                host.run_systemctl("disable", "--now")
+                host.old.stop()
+                host.save_state(late=True)
+            host.stop_target_and_move_wal()
+        point_patroni_at_new_data(host, lead=lead)
+    # Start first, so that Patroni's startup overlaps the one-second systemd reload triggered by enable.
+    host.run_systemctl("start")
+    host.run_systemctl("enable")
+    host.save_state(reached=stages.RUNNING)
+
+
+def point_patroni_at_new_data(host: UpgradeHost, *, lead: bool) -> None:
     """Configure Patroni to use the new data directory on its next start. Raises OperationError, OSError, EtcdError.
 
     If lead is true, also update etcd and block client connections. Replicas are read-only and need no such block.
     """
     if not os.path.exists(host.paths.old_patroni_config):
-        _write_private_file(host.paths.old_patroni_config, read_text(config_file))
+        replace_file(host.paths.old_patroni_config, read_text(host.paths.patroni_config), mode=0o600)
     text = read_text(host.paths.new_patroni_config)
     config = yaml_load(text)
-    _replace_file_keeping_owner(
-        config_file, yaml_dump(patroni_handover.add_client_reject_rules(config)) if lead else text
-    )
+    _replace_patroni_config(host, yaml_dump(patroni_handover.add_client_reject_rules(config)) if lead else text)
     # A server started on the old data would modify shared files, and pgBackRest would select the old cluster's archive.
     host.disable_old_pg_control()
     if lead:
@@ -69,12 +84,14 @@ def wait_until_primary(server: PostgresServer, seconds: float) -> None:
     )
 
 
-def wait_for_replica(host: UpgradeHost, config_file: str, *, synchronous: bool, seconds: float) -> None:
-    """Wait for a streaming replica, which must be synchronous if requested. Raises OperationError, PatroniError.
+def wait_for_replica(host: UpgradeHost, replica: str, seconds: float) -> None:
+    """Wait for a replica of this kind: `streaming`, `synchronous` or `none`. Raises OperationError, PatroniError.
 
     Patroni checks replicas only once per HA cycle, so wake it up to reduce downtime.
     """
-    config = yaml_load(read_text(config_file))
+    if replica == "none":
+        return
+    config, synchronous = yaml_load(read_text(host.paths.patroni_config)), replica == "synchronous"
     rest = config["restapi"]
     url = f"https://{rest['connect_address']}"
     patroni = PatroniClient(url, rest["cafile"], rest["certfile"], ETCD_SECONDS, login=get_api_credentials(config))
@@ -91,11 +108,11 @@ def wait_for_replica(host: UpgradeHost, config_file: str, *, synchronous: bool, 
             )
 
 
-def allow_clients(host: UpgradeHost, config_file: str) -> None:
+def allow_clients(host: UpgradeHost) -> None:
     """Allow client connections. After this point, a rollback would lose data. Raises OperationError, OSError."""
     text = read_text(host.paths.new_patroni_config)
     host.save_state(reached=stages.OPEN)
-    _replace_file_keeping_owner(config_file, text)
+    _replace_patroni_config(host, text)
     # Apply the rules directly, because Patroni would not reload them until its next HA cycle.
     apply_hba_rules(host.new, yaml_load(text)["postgresql"]["pg_hba"])
 
@@ -123,12 +140,14 @@ def apply_hba_rules(server: PostgresServer, lines: Sequence[str]) -> None:
     server.run("pg_ctl", "reload", f"--pgdata={server.data_dir}")
 
 
-def roll_back(host: UpgradeHost, config_file: str, *, lead: bool) -> None:
+def roll_back(host: UpgradeHost, accepted: Collection[str], *, lead: bool) -> None:
     """Roll back to the old data directory. Raises OperationError, OSError, EtcdError.
 
     If lead is true, this host's old data becomes authoritative. Old data modified by the new version is deleted, and Patroni
     clones the member from the leader.
     """
+    stages.require_safe_rollback(host.state, accepted)
+    host.run_systemctl("disable", "--now")
     for server in (host.new, host.old):
         if server.has_data_directory:
             server.stop()
@@ -145,9 +164,9 @@ def roll_back(host: UpgradeHost, config_file: str, *, lead: bool) -> None:
         wal_directory.remove_data_and_wal(host.old.data_dir, host.paths.wal_dir)
     old_config = read_text(host.paths.old_patroni_config)
     if old_config:
-        _replace_file_keeping_owner(config_file, old_config)
+        _replace_patroni_config(host, old_config)
     if lead:
-        config = yaml_load(read_text(config_file))
+        config = yaml_load(read_text(host.paths.patroni_config))
         system = host.old.read_control_data()["Database system identifier"]
         patroni_handover.replace_dcs_system_id(connect_to_etcd_keyspace(config, ETCD_SECONDS), system, config)
     host.save_state(restored_as="leader" if lead else "replica")
@@ -166,8 +185,9 @@ def finish_upgrade(host: UpgradeHost) -> None:
     host.save_state(reached=stages.DONE)
 
 
-def discard_upgrade(host: UpgradeHost) -> None:
+def discard_upgrade(host: UpgradeHost, accepted: Collection[str]) -> None:
     """Discard an upgrade that was rolled back or never stopped the cluster. Raises OperationError, OSError."""
+    stages.require_safe_rollback(host.state, accepted)
     if host.new.has_data_directory:
         host.new.stop()
     host.remove_new_data()
@@ -182,11 +202,7 @@ def delete_old_data(host: UpgradeHost) -> None:
     shutil.rmtree(host.paths.directory)
 
 
-def _write_private_file(path: str, text: str) -> None:
-    replace_file(path, text, mode=0o600)
-
-
-def _replace_file_keeping_owner(path: str, text: str) -> None:
-    """Replace a file, preserving its ownership and mode. Raises OSError."""
-    found = os.stat(path)
-    replace_file(path, text, mode=found.st_mode & 0o7777, uid=found.st_uid, gid=found.st_gid)
+def _replace_patroni_config(host: UpgradeHost, text: str) -> None:
+    """Replace Patroni's configuration file, preserving its ownership and mode. Raises OSError."""
+    found = os.stat(host.paths.patroni_config)
+    replace_file(host.paths.patroni_config, text, mode=found.st_mode & 0o7777, uid=found.st_uid, gid=found.st_gid)

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import base64
 import os
 from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
@@ -17,24 +18,17 @@ from .server import SHUT_DOWN, initialize_cluster
 
 def checkpoint_and_initdb(host: UpgradeHost, plan: Mapping[str, Any], *, lead: bool) -> None:
     """Run a checkpoint and, on the primary, initialize the new cluster in advance to reduce downtime. Raises OperationError, OSError."""
-    initial = {
-        "old": str(host.old.version),
-        "new": str(host.new.version),
-        "reached": stages.PLANNED,
-        "primary": lead,
-        "kept": host.old.data_dir,
-    }
-    host.state = {}
-    host.save_state(**initial, **plan)
-    create_parent_directory(host)
+    begin_upgrade_record(host, primary=lead, **plan)
     if lead:
         _initialize_new_cluster(host)
     host.old.query("CHECKPOINT")
     host.save_state(reached=stages.PREPARED)
 
 
-def create_parent_directory(host: UpgradeHost) -> None:
-    """Create the parent of the new data directory, which Patroni also uses. Raises OperationError, OSError."""
+def begin_upgrade_record(host: UpgradeHost, **fields: Any) -> None:
+    """Replace the record, and create the parent of the new data directory, which Patroni also uses. Raises OperationError, OSError."""
+    host.state = {"old": str(host.old.version), "new": str(host.new.version), "kept": host.old.data_dir}
+    host.save_state(reached=stages.PLANNED, **fields)
     directory = os.path.dirname(host.new.data_dir)
     if not os.path.isdir(directory):
         with run_as_directory_owner(find_existing_parent(directory)):
@@ -44,6 +38,13 @@ def create_parent_directory(host: UpgradeHost) -> None:
 def _initialize_new_cluster(host: UpgradeHost) -> None:
     host.remove_new_data()
     initialize_cluster(host.old.read_control_data(), host.new, host.state["base"])
+
+
+def stop_member(host: UpgradeHost, position: str, timeout: float) -> None:
+    """Stop Patroni and then PostgreSQL, which a paused Patroni leaves running. See stop_old_server(). Raises OperationError, OSError."""
+    host.save_state(reached=stages.STOPPING)
+    host.run_systemctl("stop")
+    stop_old_server(host, position, timeout, disable=True)
 
 
 def stop_old_server(host: UpgradeHost, position: str, timeout: float, *, disable: bool = False) -> None:
@@ -72,7 +73,7 @@ def stop_old_server(host: UpgradeHost, position: str, timeout: float, *, disable
     host.save_state(reached=stages.STOPPED, late=late, position=last, old_system=control["Database system identifier"])
 
 
-def upgrade_primary(host: UpgradeHost, jobs: int) -> None:
+def upgrade_primary(host: UpgradeHost) -> None:
     """Upgrade the primary's data and archive the files replicas need. Raises OSError, or OperationError with pg_upgrade's diagnostics."""
     with host.open_temp_directory() as work:
         if host.state.get("begun"):
@@ -84,7 +85,7 @@ def upgrade_primary(host: UpgradeHost, jobs: int) -> None:
             _initialize_new_cluster(host)
         host.save_state(begun=True)
         host.move_old_wal_aside()
-        planning.run_pg_upgrade(host.old, host.new, host.state["carried"], work, jobs)
+        planning.run_pg_upgrade(host.old, host.new, host.state["carried"], work, host.jobs)
     host.move_new_wal()
     host.fsync_new_data()
     control = host.new.read_control_data()
@@ -94,11 +95,13 @@ def upgrade_primary(host: UpgradeHost, jobs: int) -> None:
     host.save_state(reached=stages.READY, system=control["Database system identifier"], shares=True)
 
 
-def hard_link_replica_data(host: UpgradeHost) -> None:
-    """Build a replica's new data directory from its old files and the primary's archive. Raises OSError.
+def hard_link_replica_data(host: UpgradeHost, archive: str | None) -> None:
+    """Build a replica's new data directory from its old files and the primary's Base64-encoded archive. Raises OSError.
 
-    If that is not possible, Patroni clones the primary later.
+    If that is not possible, Patroni clones the primary later. Without `archive`, the file must already be on the host.
     """
+    if archive:
+        data_transfer.save_archive_on_replica(host.paths.catalog_archive, base64.b64decode(archive))
     host.move_old_wal_aside()
     host.remove_new_data()
     if host.state["late"]:

@@ -42,8 +42,8 @@ def list_directories(directory: str) -> list[str]:
     return [path for path in found if path.split(os.sep)[0] not in _EXCLUDED] + ["pg_wal", "pg_replslot"]
 
 
-def archive_files_for_replicas(old: str, new: str, wal: str, archive: str) -> int:
-    """Archive the new files that replicas need, and return the number of shared files omitted.
+def archive_files_for_replicas(old: str, new: str, wal: str, archive: str) -> None:
+    """Archive the new files that replicas need, without the shared ones.
 
     wal is the name of the WAL file containing the last checkpoint. Raises OSError.
     """
@@ -65,7 +65,6 @@ def archive_files_for_replicas(old: str, new: str, wal: str, archive: str) -> in
             tar.addfile(head, io.BytesIO(text))
             for path in [*own, f"pg_wal/{wal}"]:
                 tar.add(os.path.join(new, path), path, recursive=False)
-    return len(shared)
 
 
 def save_archive_on_replica(archive: str, content: bytes) -> None:
@@ -74,8 +73,8 @@ def save_archive_on_replica(archive: str, content: bytes) -> None:
         stream.write(content)
 
 
-def build_replica_directory(archive: str, old: str, new: str) -> int:
-    """Build a replica's new data directory from the archive and its old files. Return the number of shared files.
+def build_replica_directory(archive: str, old: str, new: str) -> None:
+    """Build a replica's new data directory from the archive and its old files.
 
     The directory is renamed into place last, so it is complete if it exists.
     Raises OSError, or OperationError if the old files do not match the primary's.
@@ -106,7 +105,6 @@ def build_replica_directory(archive: str, old: str, new: str) -> int:
         for path, name in names.items():
             os.link(_join_path_safely(old, name), _join_path_safely(partial, path))
         os.rename(partial, new)
-    return len(names)
 
 
 def _create_private_file(archive: str) -> IO[bytes]:

@@ -9,7 +9,7 @@ import os
 import pwd
 import re
 import shutil
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
@@ -18,7 +18,7 @@ from ..host.files.privileges import run_as_directory_owner
 from ..host.progress.command import run_program
 from ..postgresql import wal_directory
 from . import prerequisites, stages
-from .server import PostgresServer, recreate_directory
+from .server import PostgresServer, create_temporary_directory
 
 # Matches table synchronization slots (ReplicationSlotNameForTablesync in replication/logical/tablesync.c).
 _TABLE_SYNC_SLOT = re.compile(r"pg_\d+_sync_\d+_\d+$")
@@ -29,10 +29,11 @@ CONTROL = os.path.join("global", "pg_control")
 
 @dataclass(frozen=True)
 class UpgradePaths:
-    """The root-owned directory for state and transferred files, and the separate WAL directory, if any."""
+    """The root-owned directory for state and transferred files, the separate WAL directory, if any, and Patroni's configuration."""
 
     directory: str
     wal_dir: str
+    patroni_config: str
 
     @property
     def state_file(self) -> str:
@@ -68,11 +69,11 @@ class UpgradePaths:
 class UpgradeHost:
     """A host being upgraded. Records the stages from stages.py as the steps complete them.
 
-    unit is the Patroni systemd unit, or empty if there is none.
+    unit is the Patroni systemd unit, or empty if there is none. jobs is the number of tables or databases to process in parallel.
     """
 
-    def __init__(self, paths: UpgradePaths, old: PostgresServer, new: PostgresServer, unit: str) -> None:
-        self.paths, self.old, self.new = paths, old, new
+    def __init__(self, paths: UpgradePaths, old: PostgresServer, new: PostgresServer, unit: str, jobs: int) -> None:
+        self.paths, self.old, self.new, self.jobs = paths, old, new, jobs
         self._unit = unit
         self.state = paths.read_state()
 
@@ -194,26 +195,19 @@ class UpgradeHost:
         self.move_old_wal_aside()
         wal_directory.move_wal_directory(self.new.data_dir, self.paths.wal_dir, self.paths.wal_dir)
 
-    def move_new_wal(self) -> None:
-        """Move the new WAL to the configured directory. Raises OperationError, OSError."""
+    def move_new_wal(self, suffix: str = "") -> None:
+        """Move the new WAL to the separate WAL directory, if one is configured, or next to it. Raises OperationError, OSError."""
         if self.paths.wal_dir:
             user = pwd.getpwnam(self.new.user)
-            wal_directory.create_wal_directory(self.new.data_dir, self.paths.wal_dir, user.pw_uid, user.pw_gid)
+            wal_directory.create_wal_directory(self.new.data_dir, self.paths.wal_dir + suffix, user.pw_uid, user.pw_gid)
 
     def fsync_new_data(self) -> None:
         """Flush the new data to disk. Raises OperationError."""
         self.new.run("/usr/bin/sync", "--file-system", self.new.data_dir, *filter(None, [self.paths.wal_dir]))
 
-    @contextlib.contextmanager
-    def open_temp_directory(self) -> Iterator[str]:
-        """Yield an empty temporary directory accessible only to the server user. Raises OperationError, OSError."""
-        directory = f"{self.old.data_dir}.work"
-        recreate_directory(directory)
-        try:
-            yield directory
-        finally:
-            with run_as_directory_owner(os.path.dirname(directory)):
-                shutil.rmtree(directory)
+    def open_temp_directory(self) -> contextlib.AbstractContextManager[str]:
+        """Provide an empty temporary directory accessible only to the server user. Raises OperationError, OSError."""
+        return create_temporary_directory(f"{self.old.data_dir}.work")
 
 
 def find_existing_parent(path: str) -> str:

@@ -1,12 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Prepare Patroni's DCS state and access rules for the upgraded data while all members are stopped. No I/O."""
+"""Prepare Patroni's DCS state and access rules for the upgraded data while all members are stopped."""
 
 from __future__ import annotations
 
 import json
 from collections.abc import Mapping
-from typing import Any, Protocol
+from typing import Any
 
+from ..etcd.keys import Keyspace
 from ..patroni.config import UPGRADE_SLOTS
 
 # Patroni, replicas, checks and exporters can still connect while clients are blocked.
@@ -14,19 +15,6 @@ OWN_USERS = ("postgres", "replicator", "rewinder", "monitor")
 # Keys that apply only to the previous data: the leader lock, synchronous state, failsafe members, pending switchover,
 # timeline history and last leader LSN.
 OBSOLETE_KEYS = ("leader", "sync", "failsafe", "failover", "history", "optime/leader")
-
-
-class PatroniDcsStore(Protocol):
-    """Patroni's keys in etcd."""
-
-    def get(self, name: str) -> Any:
-        """Return a key's entry, or None if the key does not exist."""
-
-    def put(self, name: str, value: str) -> None:
-        """Write a key."""
-
-    def delete(self, name: str) -> None:
-        """Delete a key if it exists."""
 
 
 def add_client_reject_rules(config: Mapping[str, Any]) -> dict[str, Any]:
@@ -71,9 +59,7 @@ def _strip_logical_upgrade_config(dynamic: Mapping[str, Any]) -> dict[str, Any]:
     }
 
 
-def replace_dcs_system_id(
-    store: PatroniDcsStore, system: str, member: Mapping[str, Any], *, logical: bool = False
-) -> None:
+def replace_dcs_system_id(store: Keyspace, system: str, member: Mapping[str, Any], *, logical: bool = False) -> None:
     """Switch the cluster's system identifier, keeping the dynamic configuration. See update_dynamic_config for the arguments."""
     store.put("initialize", system)
     found = store.get("config")

@@ -5,10 +5,9 @@ from __future__ import annotations
 
 import contextlib
 import os
-import shutil
 import time
 from collections.abc import Collection, Iterator, Mapping
-from dataclasses import asdict, dataclass, replace
+from dataclasses import dataclass, replace
 from typing import Any
 
 from ..errors import OperationError
@@ -16,7 +15,7 @@ from ..host.files.privileges import run_as_directory_owner
 from ..postgresql.settings import parse_library_names
 from ..postgresql.sql import build_session_options
 from . import prerequisites, queries
-from .server import PORT, PostgresServer, build_upgrade_arguments, initialize_cluster, recreate_directory
+from .server import PORT, PostgresServer, build_upgrade_arguments, create_temporary_directory, initialize_cluster
 
 # Fixed overhead of shutdown, pg_upgrade, startup and handover, measured on small clusters.
 FIXED_SECONDS = 12.0
@@ -38,14 +37,11 @@ class InPlaceUpgradePlan:
     base: Mapping[str, str]
     seconds: float
 
-    def to_dict(self) -> dict[str, Any]:
-        """Return the plan as plain data."""
-        return asdict(self)
-
 
 def plan_upgrade(old: PostgresServer, new: PostgresServer, accepted: Collection[str], jobs: int) -> InPlaceUpgradePlan:
     """Plan the upgrade on the running primary, using a temporary cluster of the new version. Raises OperationError, OSError."""
-    with create_trial_cluster(old, new) as trial:
+    with create_temporary_directory(f"{old.data_dir}.trial") as work:
+        trial = TrialCluster(old, new, work)
         problems = list(
             prerequisites.find_in_place_blockers(trial.old_facts, trial.new_facts, new.version, trial.libraries)
         )
@@ -75,20 +71,8 @@ def plan_upgrade(old: PostgresServer, new: PostgresServer, accepted: Collection[
         )
 
 
-@contextlib.contextmanager
-def create_trial_cluster(old: PostgresServer, new: PostgresServer) -> Iterator[TrialCluster]:
-    """Yield an empty temporary cluster of the new version. Raises OperationError, OSError."""
-    work = f"{old.data_dir}.trial"
-    recreate_directory(work)
-    try:
-        yield TrialCluster(old, new, work)
-    finally:
-        with run_as_directory_owner(os.path.dirname(work)):
-            shutil.rmtree(work)
-
-
 class TrialCluster:
-    """A trial cluster and the facts gathered from both versions.
+    """An empty cluster of the new version in the directory `work`, and the facts gathered from both versions.
 
     old_facts is the result of queries.SERVER. new_facts contains the new version's settings and libraries, and libraries is its
     library directory. See InPlaceUpgradePlan for carried and base.

@@ -41,7 +41,7 @@ def rebuild_collated_indexes(server: PostgresServer, indexes: Sequence[Mapping[s
 def collect_minimal_statistics(server: PostgresServer, jobs: int, seconds: float) -> bool:
     """Collect minimal statistics so that early queries get usable plans. Return False on timeout or error.
 
-    Clients are still locked out, so errors are left for `statistics` to report.
+    Clients are still locked out, so errors are left for collect_statistics() to report.
     """
     if server.version >= KEEPS_STATISTICS or not seconds:
         return True

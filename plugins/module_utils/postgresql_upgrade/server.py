@@ -3,10 +3,11 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import shutil
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
 from typing import Any
 
 from ..errors import OperationError
@@ -22,12 +23,18 @@ PORT = 50432
 SHUT_DOWN = ("shut down", "shut down in recovery")
 
 
-def recreate_directory(path: str) -> None:
-    """Recreate a directory, acting as the user who controls its parent. Raises OperationError, OSError."""
+@contextlib.contextmanager
+def create_temporary_directory(path: str) -> Iterator[str]:
+    """Recreate a directory and delete it afterward, acting as the user who controls its parent. Raises OperationError, OSError."""
     with run_as_directory_owner(os.path.dirname(path)):
         if os.path.exists(path):
             shutil.rmtree(path)
         os.makedirs(path, mode=0o700)
+    try:
+        yield path
+    finally:
+        with run_as_directory_owner(os.path.dirname(path)):
+            shutil.rmtree(path)
 
 
 @dataclass(frozen=True)
@@ -124,7 +131,7 @@ class PostgresServer:
         """Recover and cleanly shut down a data directory left behind by a killed process. Raises OperationError."""
         self.stop()
         if self.read_control_data()["Database cluster state"] not in SHUT_DOWN:
-            isolated = PostgresServer(self.version, self.data_dir, self.bin_dir, self.user, work, PORT)
+            isolated = replace(self, socket_dir=work, port=PORT)
             isolated.start({}, os.path.join(work, "settle.log"))
             isolated.stop()
 

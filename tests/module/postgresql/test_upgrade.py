@@ -16,6 +16,7 @@ from typing import Any
 
 import psycopg
 import pytest
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql_upgrade import stages
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql_upgrade.rehearsal import rehearse_upgrade
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql_upgrade.server import PostgresServer
 from support.servers.ports import free_ports
@@ -257,7 +258,7 @@ def test_killed_upgrade_resumes_and_can_be_rolled_back(members: list[Member]) ->
     for member in (primary, replica):
         assert (member.data(17) / "pg_wal").resolve() == member.wal
     for member in (primary, replica):
-        assert member.step("inspect")["can_lead_back"]
+        assert stages.has_rollback_data(member.step("inspect")["state"])
         member.step("back")
         member.step("forget")
         assert member.step("inspect")["state"] == {}

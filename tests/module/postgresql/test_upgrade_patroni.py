@@ -9,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import psycopg
 import pytest
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql_upgrade import stages
 from support.servers.patroni_members import STREAMING, PatroniCluster, run_cluster, wait_until
 
 pytestmark = pytest.mark.e2e_full
@@ -57,7 +58,7 @@ def test_new_version_becomes_primary_and_any_replica_can_roll_back(cluster: Patr
     assert cluster.query("n2", DIGEST) == before
     # The settings that only the new version has came without a restart.
     assert cluster.query("n1", "SHOW reserved_connections") == "5"
-    assert [cluster.step(name, "inspect")["can_lead_back"] for name in NAMES] == [False, False, True]
+    assert [stages.has_rollback_data(cluster.step(name, "inspect")["state"]) for name in NAMES] == [False, False, True]
     for name in ("n1", "n2"):
         cluster.stop(name)
     for name in NAMES:

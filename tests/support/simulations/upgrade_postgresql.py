@@ -88,7 +88,7 @@ class SimulatedTasks(Simulation):
         return self._run_module(_postgresql_upgrade_copy, host, {**arguments, "pools": None})
 
     def postgresql_upgrade_rehearsal(self, host: str, arguments: Values) -> Values:
-        if arguments.get("step") == "inspect":
+        if self._is_dry_run():
             return {"problem": self.rehearsal_problem}
         self.rehearsal_problem = ""
         return {"backup": "F1", "seconds": {"stop": 12.4, "sort": 1.2}, "indexes": 3}
@@ -96,8 +96,7 @@ class SimulatedTasks(Simulation):
     def query_members(self, host: str, arguments: Values) -> Values:
         cluster = self.cluster
         if arguments["module"].endswith("pgbouncer_pool"):
-            task = self.calls[-1][-1]
-            assert task and task.is_dry_run
+            assert self._is_dry_run()
             return {"errors": []}
         stopped = [name for name in HOSTS if not cluster.member(name)]
         if not cluster.patroni or (stopped and "expect" in arguments["options"]):
@@ -137,6 +136,10 @@ class SimulatedTasks(Simulation):
             self._change(host, "start Patroni", self._start_patroni)
         else:
             self._change(host, "stop Patroni", self.machine.systemctl, "disable", "--now")
+
+    def _is_dry_run(self) -> bool:
+        task = self.calls[-1][-1]
+        return bool(task and task.is_dry_run)
 
     def _change(self, host: str, name: str, *call: Any) -> None:
         assert not self.check_mode
@@ -239,7 +242,7 @@ class Hosts(SimulatedTasks):
             assert server and server.table.rows >= rows, f"{host} has lost rows"
             assert self.versions[host] == version, f"{host} has recorded the wrong version"
             assert (cluster.data(host, version) / "pg_wal").resolve() == cluster.root / host / "wal"
-            state = UpgradePaths(str(cluster.root / host / "upgrade"), "").read_state()
+            state = UpgradePaths(str(cluster.root / host / "upgrade"), "", "").read_state()
             assert not stages.has_upgrade_record(state), f"{host} has an unfinished upgrade: {state}"
 
     def _record_change(self, change: str) -> None:

@@ -78,7 +78,6 @@ def test_client_programs_get_their_arguments_from_the_client() -> None:
                 found.append(f"{path.name}: {node.name}")
     assert sorted(found) == [
         # These pass the name to a wrapper that adds the arguments, or only locate the program.
-        "_postgresql_upgrade.py: plan_upgrade",
         "dump_loader.py: _load_tables",
         "dump_loader.py: _restore_toc_entries",
     ]

@@ -35,8 +35,8 @@ MIN_FREE_BYTES = 1 << 30
 class InitialSync:
     """Copy databases from the old server to the new one on the primary host. All methods can raise OperationError and OSError."""
 
-    def __init__(self, target: TargetServer, jobs: int) -> None:
-        self._target, self._jobs = target, jobs
+    def __init__(self, target: TargetServer) -> None:
+        self._target, self._jobs = target, target.host.jobs
         self._host, self._old, self._new = target.host, target.host.old, target.server
         self._replication = ReplicationObjects(self._old, self._host.state["system"])
 

@@ -4,13 +4,12 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping
-from dataclasses import asdict, dataclass
-from typing import Any
+from dataclasses import dataclass
 
 from .. import prerequisites
 from .. import queries as common_queries
-from ..planning import TrialCluster, create_trial_cluster
-from ..server import PostgresServer
+from ..planning import TrialCluster
+from ..server import PostgresServer, create_temporary_directory
 from . import prerequisites as restrictions
 from . import queries, settings
 from .schema import SchemaDump, copy_roles
@@ -41,14 +40,11 @@ class LogicalUpgradePlan:
     copying: float
     stop: float
 
-    def to_dict(self) -> dict[str, Any]:
-        """Return the plan as plain data."""
-        return asdict(self)
-
 
 def plan_upgrade(old: PostgresServer, new: PostgresServer, accepted: Collection[str], jobs: int) -> LogicalUpgradePlan:
     """Plan the upgrade on the running primary, using a temporary cluster of the new version. Raises OperationError, OSError."""
-    with create_trial_cluster(old, new) as trial:
+    with create_temporary_directory(f"{old.data_dir}.trial") as work:
+        trial = TrialCluster(old, new, work)
         # The timeouts of interest are those that replication connections inherit.
         capacity = old.query(queries.CAPACITY, statement_timeout=None, transaction_timeout=None)
         contents = {name: old.query(queries.CONTENTS, name) for name in old.query(common_queries.DATABASES)}

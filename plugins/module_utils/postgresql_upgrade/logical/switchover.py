@@ -8,10 +8,8 @@ from __future__ import annotations
 
 import socket
 import time
-from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
-from typing import Protocol
 from urllib.parse import urlsplit
 
 from ansible.module_utils.common.yaml import yaml_load
@@ -20,6 +18,7 @@ from ...errors import OperationError
 from ...host.files.content import read_text
 from ...host.polling import Deadline, poll, wait_until
 from ...patroni.agent import connect_to_etcd_keyspace, read_api_urls
+from ...pgbouncer.remote_pools import RemotePools
 from ...postgresql.sql import quote_literal
 from .. import cutover, data_directory, stages
 from ..server import PostgresServer
@@ -39,16 +38,6 @@ POLL_SECONDS = 0.05
 FINAL_COMPARISON_SECONDS = 0.5
 
 
-class PausablePools(Protocol):
-    """Connection pools that can be paused."""
-
-    def pause(self, seconds: float) -> Mapping[str, float]:
-        """Pause the pools."""
-
-    def resume(self, *, renew: bool) -> None:
-        """Resume the pools."""
-
-
 class LogicalSwitchover:
     """Replace the old server with the copy. All methods can raise OperationError, OSError, EtcdError and PatroniError.
 
@@ -56,10 +45,8 @@ class LogicalSwitchover:
     `synchronous`) is the kind of replica required before clients can write.
     """
 
-    def __init__(
-        self, target: TargetServer, config_file: str, pools: PausablePools | None, seconds: float, replica: str
-    ) -> None:
-        self._target, self._config_file = target, config_file
+    def __init__(self, target: TargetServer, pools: RemotePools | None, seconds: float, replica: str) -> None:
+        self._target, self._config_file = target, target.host.paths.patroni_config
         self._pools, self._seconds, self._replica = pools, seconds, replica
         self._host, self._old, self._new = target.host, target.host.old, target.server
         self._replication = ReplicationObjects(self._old, self._host.state["system"])
@@ -164,7 +151,7 @@ class LogicalSwitchover:
     def _start_as_leader(self) -> None:
         """Start Patroni as leader on the copy, with clients still blocked."""
         self._wait_for_members_to_stop()
-        cutover.point_patroni_at_new_data(self._host, self._config_file, lead=True)
+        cutover.point_patroni_at_new_data(self._host, lead=True)
         self._host.run_systemctl("start")
         self._host.save_state(reached=stages.RUNNING)
 
@@ -186,15 +173,11 @@ class LogicalSwitchover:
     def _allow_clients(self) -> bool:
         """Allow client connections once a replica is streaming. Return False if none is streaming in time."""
         cutover.wait_until_primary(self._host.new, MEMBER_SECONDS)
-        if self._replica != "none":
-            synchronous = self._replica == "synchronous"
-            try:
-                cutover.wait_for_replica(
-                    self._host, self._config_file, synchronous=synchronous, seconds=CATCH_UP_SECONDS
-                )
-            except OperationError:
-                return False
-        cutover.allow_clients(self._host, self._config_file)
+        try:
+            cutover.wait_for_replica(self._host, self._replica, CATCH_UP_SECONDS)
+        except OperationError:
+            return False
+        cutover.allow_clients(self._host)
         if self._pools:
             self._pools.resume(renew=True)
         self._host.run_systemctl("reload")

@@ -7,7 +7,6 @@ They run alongside the Patroni-managed servers on a separate port. After a reboo
 from __future__ import annotations
 
 import os
-import pwd
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import Any
@@ -20,7 +19,7 @@ from ...host.files.privileges import run_as_directory_owner
 from ...host.polling import wait_until
 from ...postgresql import wal_directory
 from .. import prerequisites, stages
-from ..data_directory import create_parent_directory
+from ..data_directory import begin_upgrade_record
 from ..host import COPY_LOG, UpgradeHost
 from ..server import initialize_cluster
 from . import queries, settings
@@ -87,7 +86,7 @@ class TargetServer:
             self._initialize_primary()
         else:
             self._clone_primary(source)
-        self._move_wal()
+        self.host.move_new_wal(f".{self.server.version}")
         self.ensure_running()
         if source is None:
             # Standbys need the replication role to connect.
@@ -119,13 +118,8 @@ class TargetServer:
             # Slots may be left over from when this host was the primary.
             ReplicationObjects(host.old, host.state.get("system", "")).drop_slots()
         host.remove_new_data()
-        host.state = {}
         needed = {name: plan[name] for name in ("carried", "base", "databases", "tables")}
-        host.save_state(
-            old=str(host.old.version), new=str(host.new.version), way=stages.LOGICAL, reached=stages.PLANNED, primary=primary,
-            kept=host.old.data_dir, shares=False, **needed,
-        )  # fmt: skip
-        create_parent_directory(host)
+        begin_upgrade_record(host, way=stages.LOGICAL, primary=primary, shares=False, **needed)
 
     def _initialize_primary(self) -> None:
         """Initialize an empty cluster matching the old one, with checksums enabled. Raises OperationError, OSError."""
@@ -147,14 +141,6 @@ class TargetServer:
             "pg_basebackup", f"--pgdata={self.server.data_dir}", f"--dbname={where}", *options,
             environment={"PGPASSWORD": login.get("password", "")}, progress="Cloning the new primary",
         )  # fmt: skip
-
-    def _move_wal(self) -> None:
-        """Move the WAL next to the old server's separate WAL directory, if one is configured. Raises OperationError, OSError."""
-        if self.host.paths.wal_dir:
-            user = pwd.getpwnam(self.server.user)
-            wal_directory.create_wal_directory(
-                self.server.data_dir, f"{self.host.paths.wal_dir}.{self.server.version}", user.pw_uid, user.pw_gid
-            )
 
     def _wait_for_streaming(self) -> bool:
         """Wait for the standby to start streaming. Return False on timeout."""

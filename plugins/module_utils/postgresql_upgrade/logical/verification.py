@@ -57,8 +57,8 @@ class VerificationResult:
         replace_file(host.paths.final_changes_file, json.dumps(asdict(self)), mode=0o600)
 
 
-def verify_replicated_data(target: TargetServer, seconds: float) -> int:
-    """Compare schemas, then tables for up to `seconds`. Return the number of unverified tables. Raises OperationError, OSError."""
+def verify_replicated_data(target: TargetServer, seconds: float) -> None:
+    """Compare schemas, then tables for up to `seconds`. Raises OperationError, OSError."""
     host, old, new = target.host, target.host.old, target.server
     horizon = old.query(queries.HORIZON)
     copy_roles(old, new)
@@ -86,7 +86,6 @@ def verify_replicated_data(target: TargetServer, seconds: float) -> int:
     for server in (new, old):
         server.query("CHECKPOINT", "template1")
     VerificationResult(horizon, tables, len(subscribed), last, tuple(busy)).write(host)
-    return len(busy)
 
 
 def _dry_run_deferred_ddl(target: TargetServer, database: str) -> str:

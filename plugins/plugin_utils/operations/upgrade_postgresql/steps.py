@@ -83,8 +83,8 @@ def change_pool_state(name: str, hosts: Sequence[str], state: str, **arguments: 
 @step("Read the last rehearsal result")
 def inspect_rehearsal(_host: StepHost, installation: Values) -> Tasks:
     """Return the `problem`, unless a recent rehearsal has succeeded."""
-    arguments = {"step": "inspect", "version": installation["version"], "bin_dir": installation["bin_dir"]}
-    yield Task("_postgresql_upgrade_rehearsal", arguments)
+    arguments = {"version": installation["version"], "bin_dir": installation["bin_dir"]}
+    yield Task("_postgresql_upgrade_rehearsal", arguments, is_dry_run=True)
 
 
 @step("Restore the latest backup and run a test upgrade")
