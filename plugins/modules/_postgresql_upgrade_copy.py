@@ -95,7 +95,7 @@ def report_copy_plan(host: UpgradeHost, params: Mapping[str, Any]) -> dict[str, 
 def create_target_server(host: UpgradeHost, params: Mapping[str, Any]) -> dict[str, Any]:
     """Create and start an empty copy or its standby. Raises OperationError, OSError."""
     source = TargetPrimary(**params["source"]) if params["source"] else None
-    return {"changed": TargetServer(host, params["target_port"]).create(params["plan"], source)}
+    return {"changed": TargetServer(host, params["target_port"]).create_unless_reusable(params["plan"], source)}
 
 
 def switch_to_copy(host: UpgradeHost, params: Mapping[str, Any]) -> Mapping[str, Any]:
@@ -109,7 +109,7 @@ def switch_to_copy(host: UpgradeHost, params: Mapping[str, Any]) -> Mapping[str,
         return {}
     rest = target.member["restapi"]
     consoles = connect_remote_pools(pools, rest["cafile"], rest["certfile"], CONSOLE_TIMEOUT_SECONDS) if pools else None
-    return LogicalSwitchover(target, consoles, pools["pause_timeout"] if pools else 0.0, params["replica"]).run()
+    return LogicalSwitchover(target, consoles, pools["pause_timeout"] if pools else 0.0, params["replica"]).cut_over()
 
 
 def drop_replication_objects(host: UpgradeHost, _params: Mapping[str, Any]) -> None:

@@ -122,8 +122,8 @@ def rehearse_latest_backup(context: BackupContext, params: dict[str, Any]) -> di
             record(str(error))
             raise
         record("", round(done.downtime, 1))
-    seconds = {"sort": round(done.sort, 1), "stop": round(done.downtime, 1)}
-    return {"backup": backup.label, "seconds": seconds, "indexes": done.indexes}
+    seconds = {"sort": round(done.reindex_seconds, 1), "stop": round(done.downtime, 1)}
+    return {"backup": backup.label, "seconds": seconds, "indexes": done.index_count}
 
 
 def main() -> None:

@@ -137,7 +137,7 @@ def apply_hba_rules(server: PostgresServer, lines: Sequence[str]) -> None:
     """Replace and reload pg_hba.conf. The rules apply until Patroni rewrites the file. Raises OperationError, OSError."""
     with run_as_directory_owner(server.data_dir):
         replace_file(os.path.join(server.data_dir, "pg_hba.conf"), "\n".join([*lines, ""]), mode=0o600)
-    server.run("pg_ctl", "reload", f"--pgdata={server.data_dir}")
+    server.run_as_server_user("pg_ctl", "reload", f"--pgdata={server.data_dir}")
 
 
 def roll_back(host: UpgradeHost, accepted: Collection[str], *, lead: bool) -> None:

@@ -13,7 +13,7 @@ from ..errors import OperationError
 from ..host.files.privileges import run_as_directory_owner
 from . import data_transfer, planning, stages
 from .host import UpgradeHost, find_existing_parent
-from .server import SHUT_DOWN, initialize_cluster
+from .server import CLEAN_SHUTDOWN_STATES, initialize_cluster
 
 
 def checkpoint_and_initdb(host: UpgradeHost, plan: Mapping[str, Any], *, lead: bool) -> None:
@@ -62,7 +62,7 @@ def stop_old_server(host: UpgradeHost, position: str, timeout: float, *, disable
         if disabled:
             disabled.result()
     control = host.old.read_control_data()
-    if control["Database cluster state"] not in SHUT_DOWN:
+    if control["Database cluster state"] not in CLEAN_SHUTDOWN_STATES:
         raise OperationError(
             f"{host.old.data_dir} was not shut down cleanly",
             "Run the playbook with upgrade_action=rollback, then restart the upgrade",

@@ -24,13 +24,13 @@ MANIFEST = "shared.json"
 _EXCLUDED = ("pg_wal", "pg_replslot", "pg_upgrade_output.d")
 
 
-def list_files(directory: str, below: str = "") -> Iterator[DataFile]:
+def list_data_files(directory: str, below: str = "") -> Iterator[DataFile]:
     """Yield the files in a data directory, excluding WAL. Raises OSError."""
     for entry in os.scandir(os.path.join(directory, below)):
         path = os.path.join(below, entry.name)
         if entry.is_dir(follow_symlinks=False):
             if path not in _EXCLUDED:
-                yield from list_files(directory, path)
+                yield from list_data_files(directory, path)
         elif entry.is_file(follow_symlinks=False):
             status = entry.stat(follow_symlinks=False)
             yield DataFile(path, status.st_ino, status.st_size)
@@ -48,8 +48,8 @@ def archive_files_for_replicas(old: str, new: str, wal: str, archive: str) -> No
     wal is the name of the WAL file containing the last checkpoint. Raises OSError.
     """
     with _create_private_file(archive) as stream, run_as_directory_owner(new):
-        found = list(list_files(new))
-        shared = find_hard_links(found, list(list_files(old)))
+        found = list(list_data_files(new))
+        shared = find_hard_links(found, list(list_data_files(old)))
         own = [file.path for file in found if file.path not in shared]
         description = {
             # Hosts may have an archive from release 0.3, so this key must not change.
@@ -89,7 +89,7 @@ def build_replica_directory(archive: str, old: str, new: str) -> None:
         description = json.load(_read_next_tar_member(tar, MANIFEST))
         shared = {path: DataFile(name, 0, size) for path, (name, size) in description["shared"].items()}
         names = plan_replica_hard_links(
-            shared, frozenset(description["own"]), {file.path: file.size for file in list_files(old)}
+            shared, frozenset(description["own"]), {file.path: file.size for file in list_data_files(old)}
         )
         if os.path.exists(partial):
             shutil.rmtree(partial)

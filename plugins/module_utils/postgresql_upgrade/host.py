@@ -24,7 +24,7 @@ from .server import PostgresServer, create_temporary_directory
 _TABLE_SYNC_SLOT = re.compile(r"pg_\d+_sync_\d+_\d+$")
 # Kept in the copy's data directory until Patroni takes over.
 COPY_LOG = "copy.log"
-CONTROL = os.path.join("global", "pg_control")
+CONTROL_FILE = os.path.join("global", "pg_control")
 
 
 @dataclass(frozen=True)
@@ -156,14 +156,14 @@ class UpgradeHost:
 
     def restore_old_pg_control(self) -> None:
         """Restore the name of the old control file so that the old server can start. Raises OSError."""
-        path = os.path.join(self.old.data_dir, CONTROL)
+        path = os.path.join(self.old.data_dir, CONTROL_FILE)
         with run_as_directory_owner(self.old.data_dir):
             if os.path.exists(f"{path}.old"):
                 os.replace(f"{path}.old", path)
 
     def disable_old_pg_control(self) -> None:
         """Rename the old control file so that no server starts on files shared with the new version. Raises OSError."""
-        path = os.path.join(self.old.data_dir, CONTROL)
+        path = os.path.join(self.old.data_dir, CONTROL_FILE)
         with run_as_directory_owner(self.old.data_dir):
             if os.path.exists(path):
                 os.replace(path, f"{path}.old")
@@ -203,7 +203,9 @@ class UpgradeHost:
 
     def fsync_new_data(self) -> None:
         """Flush the new data to disk. Raises OperationError."""
-        self.new.run("/usr/bin/sync", "--file-system", self.new.data_dir, *filter(None, [self.paths.wal_dir]))
+        self.new.run_as_server_user(
+            "/usr/bin/sync", "--file-system", self.new.data_dir, *filter(None, [self.paths.wal_dir])
+        )
 
     def open_temp_directory(self) -> contextlib.AbstractContextManager[str]:
         """Provide an empty temporary directory accessible only to the server user. Raises OperationError, OSError."""

@@ -27,7 +27,7 @@ def add_client_reject_rules(config: Mapping[str, Any]) -> dict[str, Any]:
     }
 
 
-def update_dynamic_config(
+def build_upgraded_dynamic_config(
     dynamic: Mapping[str, Any], member: Mapping[str, Any], *, logical: bool = False
 ) -> dict[str, Any]:
     """Return the dynamic configuration with maintenance mode cleared and version-specific settings added.
@@ -64,7 +64,7 @@ def replace_dcs_system_id(store: Keyspace, system: str, member: Mapping[str, Any
     store.put("initialize", system)
     found = store.get("config")
     if found:
-        configuration = update_dynamic_config(json.loads(found.value), member, logical=logical)
+        configuration = build_upgraded_dynamic_config(json.loads(found.value), member, logical=logical)
         store.put("config", json.dumps(configuration, separators=(",", ":")))
     for name in OBSOLETE_KEYS:
         store.delete(name)

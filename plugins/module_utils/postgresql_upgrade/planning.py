@@ -15,7 +15,13 @@ from ..host.files.privileges import run_as_directory_owner
 from ..postgresql.settings import parse_library_names
 from ..postgresql.sql import build_session_options
 from . import prerequisites, queries
-from .server import PORT, PostgresServer, build_upgrade_arguments, create_temporary_directory, initialize_cluster
+from .server import (
+    TEMPORARY_PORT,
+    PostgresServer,
+    build_pg_upgrade_arguments,
+    create_temporary_directory,
+    initialize_cluster,
+)
 
 # Fixed overhead of shutdown, pg_upgrade, startup and handover, measured on small clusters.
 FIXED_SECONDS = 12.0
@@ -48,19 +54,21 @@ def plan_upgrade(old: PostgresServer, new: PostgresServer, accepted: Collection[
         databases = old.query(queries.DATABASES)
         for database in databases:
             versions = old.query(queries.EXTENSION_VERSIONS, database)
-            problems += prerequisites.check_extensions(database, versions, trial.new_facts["libraries"], new.version)
+            problems += prerequisites.find_timescaledb_blockers(
+                database, versions, trial.new_facts["libraries"], new.version
+            )
         if not any(word == "" for word, _text in problems):
             problems += _run_pg_upgrade_check(trial, jobs)
         moved: list[prerequisites.CollationChange] = []
         with trial.run_server():
             start = time.monotonic()
-            problems += prerequisites.check_restored_schema(_restore_schema(trial), new.version)
+            problems += prerequisites.find_schema_blockers(_restore_schema(trial), new.version)
             seconds = time.monotonic() - start
             for database in databases:
                 moved += prerequisites.find_collation_changes(
                     database, old.query(queries.COLLATED_OBJECTS, database), _list_collated_objects(trial, database)
                 )
-        problems += prerequisites.check_partition_collations(moved)
+        problems += prerequisites.find_partition_blockers(moved)
         indexes = tuple(item for item in moved if item.kind == "index")
         return InPlaceUpgradePlan(
             problems=prerequisites.list_unaccepted_problems(problems, accepted),
@@ -80,7 +88,7 @@ class TrialCluster:
 
     def __init__(self, old: PostgresServer, new: PostgresServer, work: str) -> None:
         self.old, self.work = old, work
-        self.server = replace(new, data_dir=os.path.join(work, "data"), socket_dir=work, port=PORT)
+        self.server = replace(new, data_dir=os.path.join(work, "data"), socket_dir=work, port=TEMPORARY_PORT)
         self.old_facts = old.query(queries.SERVER)
         self.libraries = os.path.join(os.path.dirname(new.bin_dir), "lib")
         found = {name.removesuffix(".so") for name in os.listdir(self.libraries)}
@@ -115,10 +123,10 @@ def _run_pg_upgrade_check(trial: TrialCluster, jobs: int) -> list[tuple[str, str
 def _restore_schema(trial: TrialCluster) -> str:
     """Restore the schema without data or passwords, and return the psql output."""
     path = os.path.join(trial.work, "schema.sql")
-    trial.server.run(
+    trial.server.run_as_server_user(
         "pg_dumpall", *trial.old.client.build_cli_arguments(), "--schema-only", "--no-role-passwords", f"--file={path}"
     )
-    return trial.server.restore_ignoring_errors("postgres", "--output=/dev/null", f"--file={path}")
+    return trial.server.run_psql_ignoring_errors("postgres", "--output=/dev/null", f"--file={path}")
 
 
 def _list_collated_objects(trial: TrialCluster, database: str) -> list[dict[str, Any]]:
@@ -132,14 +140,14 @@ def run_pg_upgrade(
 ) -> None:
     """Run pg_upgrade in the work directory. Raises OperationError with its diagnostics."""
     program = os.path.join(new.bin_dir, "pg_upgrade")
-    arguments = build_upgrade_arguments(old, new, carried, work, jobs)
+    arguments = build_pg_upgrade_arguments(old, new, carried, work, jobs)
     output_file = os.path.join(work, "pg_upgrade.out")
     # pg_upgrade writes to its working directory, and server messages appear on its stderr.
     script = 'cd "$0" && exec "$@" >pg_upgrade.out 2>&1'
     # pg_upgrade takes no connection string.
     environment = {"PGOPTIONS": build_session_options(client_encoding=None)}
     try:
-        new.run("/bin/sh", "-c", script, work, program, *arguments, *options, environment=environment)
+        new.run_as_server_user("/bin/sh", "-c", script, work, program, *arguments, *options, environment=environment)
     except OperationError as error:
         with run_as_directory_owner(work), open(output_file, encoding="utf-8", errors="replace") as stream:
             errors = prerequisites.parse_pg_upgrade_errors(stream.read())

@@ -14,9 +14,9 @@ from . import queries
 from .server import PostgresServer
 
 # First version in which pg_upgrade preserves column statistics.
-KEEPS_STATISTICS = 18
+FIRST_VERSION_KEEPING_STATISTICS = 18
 # First version in which maintenance commands ignore the search_path of the session.
-RESTRICTS_SEARCH_PATH = 17
+FIRST_VERSION_RESTRICTING_SEARCH_PATH = 17
 
 
 def rebuild_collated_indexes(server: PostgresServer, indexes: Sequence[Mapping[str, Any]], jobs: int) -> None:
@@ -43,7 +43,7 @@ def collect_minimal_statistics(server: PostgresServer, jobs: int, seconds: float
 
     Clients are still locked out, so errors are left for collect_statistics() to report.
     """
-    if server.version >= KEEPS_STATISTICS or not seconds:
+    if server.version >= FIRST_VERSION_KEEPING_STATISTICS or not seconds:
         return True
     try:
         _run_vacuumdb(server, jobs, "--analyze-only", seconds=seconds, default_statistics_target="1")
@@ -54,11 +54,11 @@ def collect_minimal_statistics(server: PostgresServer, jobs: int, seconds: float
 
 def collect_statistics(server: PostgresServer, jobs: int, *, preserved: bool = True) -> None:
     """Collect the statistics pg_upgrade does not preserve, or all statistics if preserved is false. Raises OperationError."""
-    missing = ["--missing-stats-only"] if preserved and server.version >= KEEPS_STATISTICS else []
+    missing = ["--missing-stats-only"] if preserved and server.version >= FIRST_VERSION_KEEPING_STATISTICS else []
     try:
         _run_vacuumdb(server, jobs, "--analyze-only", *missing)
     except OperationError:
-        if server.version >= RESTRICTS_SEARCH_PATH:
+        if server.version >= FIRST_VERSION_RESTRICTING_SEARCH_PATH:
             raise
         # vacuumdb always clears the search_path, which an index expression may need. Any other error occurs again.
         for database in server.query(queries.DATABASES):
@@ -82,4 +82,4 @@ def _run_vacuumdb(
 ) -> None:
     # With --all, the options of this connection also apply to the other databases.
     arguments = server.client.build_cli_arguments("postgres", "--maintenance-db", **settings)
-    server.run("vacuumdb", *arguments, "--all", f"--jobs={jobs}", *options, seconds=seconds)
+    server.run_as_server_user("vacuumdb", *arguments, "--all", f"--jobs={jobs}", *options, seconds=seconds)

@@ -13,7 +13,7 @@ from ..postgresql.settings import parse_library_names
 # Keywords for the problems an operator can accept. Each message includes its keyword.
 ACCEPTABLE = ("partitions", "schema", "slots")
 # First version from which pg_upgrade migrates logical slots.
-MIGRATES_SLOTS = 17
+FIRST_VERSION_MIGRATING_SLOTS = 17
 # Space for pg_upgrade's working files and two copies of each database's catalogs.
 BASE_BYTES = 1 << 30
 BYTES_PER_DATABASE = 64 << 20
@@ -100,7 +100,7 @@ def _find_database_blockers(databases: Sequence[Mapping[str, Any]]) -> Iterator[
 
 def _find_slot_blockers(slots: Sequence[Mapping[str, Any]], version: int) -> Iterator[tuple[str, str]]:
     names = [slot["name"] for slot in slots]
-    if names and version < MIGRATES_SLOTS:
+    if names and version < FIRST_VERSION_MIGRATING_SLOTS:
         yield (
             "slots",
             f"the logical replication slots {', '.join(names)} cannot be migrated from PostgreSQL {version}. Resynchronize their consumers "
@@ -122,7 +122,7 @@ def _find_slot_blockers(slots: Sequence[Mapping[str, Any]], version: int) -> Ite
         )
 
 
-def check_extensions(
+def find_timescaledb_blockers(
     database: str, versions: Mapping[str, str], libraries: Collection[str], version: int
 ) -> Iterator[tuple[str, str]]:
     """Yield blockers caused by a database's extensions, given their versions and the new PostgreSQL version's libraries."""
@@ -155,7 +155,7 @@ def find_collation_changes(
     ]
 
 
-def check_partition_collations(items: Collection[CollationChange]) -> Iterator[tuple[str, str]]:
+def find_partition_blockers(items: Collection[CollationChange]) -> Iterator[tuple[str, str]]:
     """Yield a problem if a collation change could leave rows in the wrong partition."""
     names = [f"{item.database}: {item.name}" for item in items if item.kind == "partitions"]
     if names:
@@ -166,7 +166,7 @@ def check_partition_collations(items: Collection[CollationChange]) -> Iterator[t
         )
 
 
-def check_restored_schema(errors: str, version: int) -> Iterator[tuple[str, str]]:
+def find_schema_blockers(errors: str, version: int) -> Iterator[tuple[str, str]]:
     """Yield the distinct problems from restoring the old schema, as dumped by the new pg_dump, on the new server."""
     found = parse_restore_errors(errors)
     unknown = [text for text in found if "unrecognized parameter" in text]

@@ -13,7 +13,7 @@ from ..postgresql import unprivileged
 from ..postgresql.libraries import format_required_preload_libraries
 from . import post_upgrade, prerequisites, queries
 from .planning import run_pg_upgrade
-from .server import PORT, PostgresServer, initialize_cluster
+from .server import TEMPORARY_PORT, PostgresServer, initialize_cluster
 
 # Allowance for shutdown, startup and transfers between hosts, which a single-host rehearsal cannot measure.
 OVERHEAD_SECONDS = 10.0
@@ -23,14 +23,14 @@ OVERHEAD_SECONDS = 10.0
 class RehearsalResult:
     """Rehearsal timings in seconds and the number of rebuilt indexes."""
 
-    upgrade: float
-    sort: float
-    indexes: int
+    pg_upgrade_seconds: float
+    reindex_seconds: float
+    index_count: int
 
     @property
     def downtime(self) -> float:
         """The estimated downtime."""
-        return self.upgrade + self.sort + OVERHEAD_SECONDS
+        return self.pg_upgrade_seconds + self.reindex_seconds + OVERHEAD_SECONDS
 
 
 def rehearse_upgrade(
@@ -54,7 +54,7 @@ def rehearse_upgrade(
     start = time.monotonic()
     run_pg_upgrade(old, new, carried, work, jobs)
     upgraded = time.monotonic()
-    server = replace(new, socket_dir=work, port=PORT)
+    server = replace(new, socket_dir=work, port=TEMPORARY_PORT)
     server.start(carried, os.path.join(work, "new.log"))
     try:
         indexes = [

@@ -19,8 +19,8 @@ from ..postgresql.client import SqlClient
 STOP_SECONDS = 300
 POLL_SECONDS = 0.1
 # Port for isolated temporary servers.
-PORT = 50432
-SHUT_DOWN = ("shut down", "shut down in recovery")
+TEMPORARY_PORT = 50432
+CLEAN_SHUTDOWN_STATES = ("shut down", "shut down in recovery")
 
 
 @contextlib.contextmanager
@@ -58,7 +58,7 @@ class PostgresServer:
         """Whether a complete data directory exists."""
         return os.path.exists(os.path.join(self.data_dir, "global", "pg_control"))
 
-    def run(self, program: str, *arguments: str, **options: Any) -> str:
+    def run_as_server_user(self, program: str, *arguments: str, **options: Any) -> str:
         """Run a command as the server user and return its output. options are passed to run_program. Raises OperationError."""
         command = [program if "/" in program else os.path.join(self.bin_dir, program), *arguments]
         return run_program(command, user=self.user if os.geteuid() == 0 else "", **options)
@@ -66,17 +66,17 @@ class PostgresServer:
     def run_ignoring_sql_errors(self, program: str, *arguments: str, **options: Any) -> str:
         """Run psql or pg_restore, tolerating SQL errors, and return the combined stdout and stderr. Raises OperationError."""
         command = ['"$0" "$@" 2>&1 || [ $? -eq 1 ]', os.path.join(self.bin_dir, program)]
-        return self.run("/bin/sh", "-c", *command, *arguments, what=os.path.basename(program), **options)
+        return self.run_as_server_user("/bin/sh", "-c", *command, *arguments, what=os.path.basename(program), **options)
 
     def read_control_data(self) -> dict[str, str]:
         """Return the parsed pg_controldata output. Raises OperationError."""
-        pairs = (line.partition(":") for line in self.run("pg_controldata", self.data_dir).splitlines())
+        pairs = (line.partition(":") for line in self.run_as_server_user("pg_controldata", self.data_dir).splitlines())
         return {name.strip(): value.strip() for name, _colon, value in pairs}
 
     def is_running(self) -> bool:
         """Return whether a server is running on the data directory."""
         try:
-            self.run("pg_ctl", "status", f"--pgdata={self.data_dir}")
+            self.run_as_server_user("pg_ctl", "status", f"--pgdata={self.data_dir}")
         except OperationError:
             return False
         return True
@@ -93,16 +93,16 @@ class PostgresServer:
     def restore_script(self, script: str, database: str, **settings: str | None) -> None:
         """Run a script that contains the output of pg_restore. Raises OperationError."""
         command = self.client.build_psql_command(self.bin_dir, database, **settings)
-        self.run(*command, given=script, what=f"a script in {database}")
+        self.run_as_server_user(*command, given=script, what=f"a script in {database}")
 
-    def restore_ignoring_errors(self, database: str, *arguments: str, **options: Any) -> str:
+    def run_psql_ignoring_errors(self, database: str, *arguments: str, **options: Any) -> str:
         """Run the output of pg_dumpall to its end, and return the messages. Raises OperationError."""
         command = self.client.build_psql_command(self.bin_dir, database)
         return self.run_ignoring_sql_errors(*command, "--set=ON_ERROR_STOP=0", *arguments, **options)
 
     def start(self, settings: Mapping[str, str], log: str) -> None:
         """Start the server, listening only on its Unix socket unless settings override that. Raises OperationError."""
-        self.run(*self.build_start_command(settings, log))
+        self.run_as_server_user(*self.build_start_command(settings, log))
 
     def build_start_command(self, settings: Mapping[str, str], log: str) -> list[str]:
         """Return the start command, to be run as the server user. Raises OperationError."""
@@ -125,13 +125,13 @@ class PostgresServer:
         """Shut down the server cleanly if it is running. Raises OperationError."""
         if self.is_running():
             command = ["--mode=fast", "--wait", f"--timeout={STOP_SECONDS}", "stop"]
-            self.run("pg_ctl", f"--pgdata={self.data_dir}", *command, seconds=STOP_SECONDS + 10)
+            self.run_as_server_user("pg_ctl", f"--pgdata={self.data_dir}", *command, seconds=STOP_SECONDS + 10)
 
     def recover_and_stop(self, work: str) -> None:
         """Recover and cleanly shut down a data directory left behind by a killed process. Raises OperationError."""
         self.stop()
-        if self.read_control_data()["Database cluster state"] not in SHUT_DOWN:
-            isolated = replace(self, socket_dir=work, port=PORT)
+        if self.read_control_data()["Database cluster state"] not in CLEAN_SHUTDOWN_STATES:
+            isolated = replace(self, socket_dir=work, port=TEMPORARY_PORT)
             isolated.start({}, os.path.join(work, "settle.log"))
             isolated.stop()
 
@@ -169,7 +169,7 @@ def initialize_cluster(old: Mapping[str, str], new: PostgresServer, base: Mappin
         # PostgreSQL 18 enables checksums by default.
         sums or ("--no-data-checksums" if new.version >= 18 else ""),
     ]
-    new.run("initdb", f"--pgdata={new.data_dir}", "--no-sync", *filter(None, options), *others)
+    new.run_as_server_user("initdb", f"--pgdata={new.data_dir}", "--no-sync", *filter(None, options), *others)
     with (
         run_as_directory_owner(new.data_dir),
         open(os.path.join(new.data_dir, "postgresql.conf"), "a", encoding="utf-8") as stream,
@@ -177,7 +177,7 @@ def initialize_cluster(old: Mapping[str, str], new: PostgresServer, base: Mappin
         stream.writelines(f"{name} = '{value.replace(chr(39), chr(39) * 2)}'\n" for name, value in sorted(base.items()))
 
 
-def build_upgrade_arguments(
+def build_pg_upgrade_arguments(
     old: PostgresServer, new: PostgresServer, settings: Mapping[str, str], work: str, jobs: int
 ) -> Sequence[str]:
     """Return the arguments for running pg_upgrade in the work directory. Raises OperationError."""

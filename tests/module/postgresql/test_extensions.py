@@ -62,7 +62,7 @@ def declare(server: PostgresServer, names: Any, **options: Any) -> dict[str, Any
 def query(server: PostgresServer, sql: str, database: str = "orderdb") -> str:
     """Run SQL with the search_path that an application has."""
     command = server.client.build_psql_command(server.bin_dir, database, search_path=None, row_security=None)
-    return server.run(*command, given=sql).strip()
+    return server.run_as_server_user(*command, given=sql).strip()
 
 
 def assert_job_runs(server: PostgresServer) -> None:
@@ -81,7 +81,7 @@ def servers() -> Iterator[tuple[PostgresServer, PostgresServer]]:
             bin_dir = create_wrappers(suite, version, Path(directory, suite), *sorted(packages))
             found.append(PostgresServer(version, f"{directory}/{version}", str(bin_dir), USER, directory, 5432))
         old, new = found
-        old.run("initdb", "--no-sync", "--auth=trust", "--locale=C.UTF-8", old.data_dir)
+        old.run_as_server_user("initdb", "--no-sync", "--auth=trust", "--locale=C.UTF-8", old.data_dir)
         try:
             start(old)
             declare(old, CASES)
@@ -96,7 +96,9 @@ def servers() -> Iterator[tuple[PostgresServer, PostgresServer]]:
 def restore(server: PostgresServer, **options: Any) -> dict[str, Any]:
     dump = f"{server.socket_dir}/dump"
     if not os.path.exists(dump):
-        server.run("pg_dump", *server.client.build_cli_arguments("orderdb"), "--format=directory", f"--file={dump}")
+        server.run_as_server_user(
+            "pg_dump", *server.client.build_cli_arguments("orderdb"), "--format=directory", f"--file={dump}"
+        )
     unused = dict.fromkeys(("password", "ca_cert", "client_cert"), "")
     context = BackupContext({"postgresql": {"bin_dir": server.bin_dir, "port": server.port, "user": USER, **unused}})
     target, desired = (
@@ -112,7 +114,7 @@ def test_installed_packages_meet_every_requirement(
     servers: tuple[PostgresServer, PostgresServer], tmp_path: Path
 ) -> None:
     old, new = servers
-    new.run("initdb", "--no-sync", "--auth=trust", "--locale=C.UTF-8", new.data_dir)
+    new.run_as_server_user("initdb", "--no-sync", "--auth=trust", "--locale=C.UTF-8", new.data_dir)
     for server in servers:
         if server is new:
             old.stop()

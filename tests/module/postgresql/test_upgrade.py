@@ -282,5 +282,5 @@ def test_rehearsal_supports_an_external_configuration_file(members: list[Member]
     new = PostgresServer(17, str(primary.directory / "new"), str(primary.programs[17]), *where)
     probe = {"database": "postgres", "query": f"SELECT count(*) = {ROWS} FROM numbers"}
     done = rehearse_upgrade(old, new, [probe], 2)
-    assert done.indexes == 1
-    assert done.downtime > done.upgrade > 0
+    assert done.index_count == 1
+    assert done.downtime > done.pg_upgrade_seconds > 0

@@ -7,12 +7,14 @@ from typing import Any
 
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.errors import OperationError
-from support.simulations import renumber
-from support.simulations import restart_valkey
-from support.simulations import update_balancers
-from support.simulations import update_etcd
-from support.simulations import update_postgresql
-from support.simulations import upgrade_release
+from support.simulations import (
+    renumber,
+    restart_valkey,
+    update_balancers,
+    update_etcd,
+    update_postgresql,
+    upgrade_release,
+)
 
 
 def test_primary_is_not_restarted_unless_all_pools_are_paused() -> None:

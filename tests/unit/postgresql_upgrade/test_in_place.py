@@ -78,8 +78,8 @@ def test_all_problems_are_reported_at_once() -> None:
 
 def test_accept_keywords_are_documented() -> None:
     index = prerequisites.CollationChange("d", "partitions", "public.t", 0)
-    reported = [*find_problems(**{"version": 16, "slots": [SLOT]}), *prerequisites.check_partition_collations([index])]
-    reported += prerequisites.check_restored_schema("ERROR:  type x does not exist", 18)
+    reported = [*find_problems(**{"version": 16, "slots": [SLOT]}), *prerequisites.find_partition_blockers([index])]
+    reported += prerequisites.find_schema_blockers("ERROR:  type x does not exist", 18)
     assert {word for word, _text in reported} == set(prerequisites.ACCEPTABLE)
 
 
@@ -93,14 +93,14 @@ def test_outdated_minor_release_is_reported() -> None:
     said = (
         'psql:x:1: ERROR:  role "postgres" already exists\npsql:x:9: ERROR:  unrecognized parameter "pg_attver"\n' * 3
     )
-    ((word, reported),) = prerequisites.check_restored_schema(said, 18)
+    ((word, reported),) = prerequisites.find_schema_blockers(said, 18)
     assert word == ""
     assert "is too old to read the running server" in reported
     assert reported.count("pg_attver") == 1
 
 
 def test_errors_about_default_objects_are_ignored() -> None:
-    assert list(prerequisites.check_restored_schema('psql:x:1: ERROR:  role "postgres" already exists\n', 18)) == []
+    assert list(prerequisites.find_schema_blockers('psql:x:1: ERROR:  role "postgres" already exists\n', 18)) == []
 
 
 def test_index_is_rebuilt_if_its_collation_version_changes() -> None:

@@ -131,9 +131,11 @@ SCHEMA = (
 
 
 def test_fingerprint_ignores_the_upgrades_own_objects() -> None:
-    before = schema_dump.hash_dump("CREATE TABLE public.t (a integer);\n", COPY_NAME)
-    assert schema_dump.hash_dump(SCHEMA.format("FULL") + f"CREATE PUBLICATION {COPY_NAME};\n", COPY_NAME) == before
-    assert schema_dump.hash_dump("CREATE TABLE public.t (a bigint);\n", COPY_NAME) != before
+    before = schema_dump.hash_schema_dump("CREATE TABLE public.t (a integer);\n", COPY_NAME)
+    assert (
+        schema_dump.hash_schema_dump(SCHEMA.format("FULL") + f"CREATE PUBLICATION {COPY_NAME};\n", COPY_NAME) == before
+    )
+    assert schema_dump.hash_schema_dump("CREATE TABLE public.t (a bigint);\n", COPY_NAME) != before
 
 
 @given(st.integers(0, 40), st.integers(1, 64), st.integers(0, 40))
@@ -227,13 +229,16 @@ def test_logical_upgrade_settings_are_removed_from_patroni() -> None:
         "postgresql": {"parameters": {"wal_level": "logical", "work_mem": "7MB"}},
     }
     member = {"bootstrap": {"dcs": {"postgresql": {"parameters": {"wal_level": "replica"}}}}}
-    assert patroni_handover.update_dynamic_config(dynamic, member, logical=True) == {
+    assert patroni_handover.build_upgraded_dynamic_config(dynamic, member, logical=True) == {
         "ttl": 20,
         "ignore_slots": [{"name": "feed"}],
         "postgresql": {"parameters": {"wal_level": "replica", "work_mem": "7MB"}},
     }
     # The old data still has slots that need it.
-    assert patroni_handover.update_dynamic_config(dynamic, member)["postgresql"]["parameters"]["wal_level"] == "logical"
+    assert (
+        patroni_handover.build_upgraded_dynamic_config(dynamic, member)["postgresql"]["parameters"]["wal_level"]
+        == "logical"
+    )
 
 
 def test_horizon_must_be_a_number() -> None:

@@ -47,7 +47,9 @@ class InitialSync:
         for database in set(self._new.query(common_queries.DATABASES, "template1")) - set(databases):
             _drop_database(self._new, database)
         self._host.save_state(
-            schemas={name: found for name, found in self._get_saved_state_entry("schemas").items() if name in databases}
+            schemas={
+                name: found for name, found in self._get_progress_by_database("schemas").items() if name in databases
+            }
         )
         # The other databases are created over a connection to template1.
         for database in sorted(databases, key=lambda name: name != "template1"):
@@ -62,11 +64,11 @@ class InitialSync:
             return True
         return False
 
-    def _get_saved_state_entry(self, name: str) -> dict[str, Any]:
+    def _get_progress_by_database(self, name: str) -> dict[str, Any]:
         return self._host.state.get(name, {})
 
-    def _get_state_without_database(self, name: str, database: str) -> dict[str, Any]:
-        return {known: found for known, found in self._get_saved_state_entry(name).items() if known != database}
+    def _get_progress_of_other_databases(self, name: str, database: str) -> dict[str, Any]:
+        return {known: found for known, found in self._get_progress_by_database(name).items() if known != database}
 
     def _start_database_copy(self, database: str) -> None:
         """Create a database and its tables, and start the initial sync."""
@@ -74,18 +76,18 @@ class InitialSync:
         contents = self._old.query(queries.CONTENTS, database)
         tables = restrictions.list_replicated_tables(contents)
         slot = f"{stages.COPY_NAME}_{contents['number']}"
-        if self._get_saved_state_entry("schemas").get(database) == found and self._is_replicating(
+        if self._get_progress_by_database("schemas").get(database) == found and self._is_replicating(
             database, slot if tables else ""
         ):
             return
-        recorded = {name: self._get_state_without_database(name, database) for name in ("schemas", "indexed")}
+        recorded = {name: self._get_progress_of_other_databases(name, database) for name in ("schemas", "indexed")}
         self._host.save_state(**recorded, reached=stages.PLANNED)
         _drop_database(self._new, database)
         self._replication.drop_in_database(database)
         with self._host.open_temp_directory() as work:
             schema = SchemaDump(self._old, self._new, database, work)
             schema.create_database()
-            schema.restore_toc_entries(schema.plan_restore(contents["keys"]).keys, self._jobs)
+            schema.restore_toc_entries(schema.list_restore_phases(contents["keys"]).keys, self._jobs)
         # The schema now matches the fingerprint. The subscription shows whether the initial sync has started.
         self._host.save_state(schemas={**recorded["schemas"], database: found})
         if not tables:
@@ -151,17 +153,17 @@ class InitialSync:
 
     def _build_indexes(self, database: str) -> None:
         """Restore the remaining schema objects after the initial sync, except those deferred until cutover."""
-        if self._get_saved_state_entry("indexed").get(database):
+        if self._get_progress_by_database("indexed").get(database):
             return
         contents = self._old.query(queries.CONTENTS, database)
         with self._host.open_temp_directory() as work, ProgressFile(f"Building indexes in {database}"):
             schema = SchemaDump(self._old, self._new, database, work)
-            order = schema.plan_restore(contents["keys"])
+            order = schema.list_restore_phases(contents["keys"])
             # If no tables are replicated, nothing needs to be deferred.
             schema.restore_toc_entries(
                 [*order.later, *([] if restrictions.list_replicated_tables(contents) else order.last)], self._jobs
             )
-        self._host.save_state(indexed={**self._get_saved_state_entry("indexed"), database: True})
+        self._host.save_state(indexed={**self._get_progress_by_database("indexed"), database: True})
 
     def _refresh_views(self, database: str) -> None:
         """Refresh the materialized views that are populated on the old server, retrying those that depend on others."""

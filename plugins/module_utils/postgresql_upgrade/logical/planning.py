@@ -91,4 +91,4 @@ def _check_schema_compatibility(trial: TrialCluster, databases: Collection[str])
             )
             continue
         before, now = (server.query(common_queries.COLLATED_OBJECTS, database) for server in (trial.old, trial.server))
-        yield from prerequisites.check_partition_collations(prerequisites.find_collation_changes(database, before, now))
+        yield from prerequisites.find_partition_blockers(prerequisites.find_collation_changes(database, before, now))

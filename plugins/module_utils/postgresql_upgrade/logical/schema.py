@@ -24,8 +24,8 @@ _ALREADY_EXISTS = re.compile(r"already exists|multiple primary keys")
 
 def copy_roles(old: PostgresServer, new: PostgresServer) -> None:
     """Copy roles and their passwords from the old server to the new one. Raises OperationError."""
-    text = new.run("pg_dumpall", *old.client.build_cli_arguments(), "--globals-only")
-    output = new.restore_ignoring_errors("template1", given=text)
+    text = new.run_as_server_user("pg_dumpall", *old.client.build_cli_arguments(), "--globals-only")
+    output = new.run_psql_ignoring_errors("template1", given=text)
     # Existing roles are updated by the ALTER ROLE statements that follow.
     if errors := [text for text in prerequisites.parse_restore_errors(output) if not _ALREADY_EXISTS.search(text)]:
         raise OperationError(f"Some roles could not be restored on PostgreSQL {new.version}: {'; '.join(errors[:5])}")
@@ -33,8 +33,8 @@ def copy_roles(old: PostgresServer, new: PostgresServer) -> None:
 
 def compute_schema_fingerprint(old: PostgresServer, database: str) -> str:
     """Return a fingerprint that changes if the schema is modified or a table is recreated. Raises OperationError."""
-    text = old.run("pg_dump", *old.client.build_cli_arguments(database), "--schema-only", "--create")
-    return f"{schema_dump.hash_dump(text, stages.COPY_NAME)} {old.query(queries.TABLES_HASH, database)}"
+    text = old.run_as_server_user("pg_dump", *old.client.build_cli_arguments(database), "--schema-only", "--create")
+    return f"{schema_dump.hash_schema_dump(text, stages.COPY_NAME)} {old.query(queries.TABLES_HASH, database)}"
 
 
 class SchemaDump:
@@ -43,7 +43,7 @@ class SchemaDump:
     def __init__(self, old: PostgresServer, new: PostgresServer, database: str, work: str) -> None:
         self._new, self._database, self._work = new, database, work
         self._file = os.path.join(work, "schema.dump")
-        old.run(
+        old.run_as_server_user(
             "pg_dump",
             *old.client.build_cli_arguments(database),
             "--schema-only",
@@ -56,7 +56,9 @@ class SchemaDump:
         """Create the database and its tables, without indexes. Raises OperationError."""
         # Connections to other databases are short-lived at this point.
         connection = self._new.client.build_cli_arguments("template1" if self._database != "template1" else "postgres")
-        self._new.run("pg_restore", *connection, "--exit-on-error", "--create", "--section=pre-data", self._file)
+        self._new.run_as_server_user(
+            "pg_restore", *connection, "--exit-on-error", "--create", "--section=pre-data", self._file
+        )
 
     def find_restore_errors(self) -> list[str]:
         """Restore the full schema to a disposable server and return the errors. Raises OperationError."""
@@ -68,9 +70,9 @@ class SchemaDump:
             )
         )
 
-    def plan_restore(self, keys: Sequence[str]) -> schema_dump.RestorePhases:
+    def list_restore_phases(self, keys: Sequence[str]) -> schema_dump.RestorePhases:
         """Return the restore order of the post-data objects. See schema_dump.group_by_restore_phase() for keys. Raises OperationError."""
-        listed = self._new.run("pg_restore", "--list", "--section=post-data", self._file)
+        listed = self._new.run_as_server_user("pg_restore", "--list", "--section=post-data", self._file)
         return schema_dump.group_by_restore_phase(listed, keys, stages.COPY_NAME)
 
     def restore_toc_entries(self, lines: Sequence[str], jobs: int) -> None:
@@ -91,7 +93,11 @@ class SchemaDump:
 
     def render_sql(self, lines: Sequence[str]) -> str:
         """Return the SQL for the given entries. Raises OperationError."""
-        return self._new.run("pg_restore", self._write_toc_list_file(lines), "--file=-", self._file) if lines else ""
+        return (
+            self._new.run_as_server_user("pg_restore", self._write_toc_list_file(lines), "--file=-", self._file)
+            if lines
+            else ""
+        )
 
     def _write_toc_list_file(self, lines: Sequence[str]) -> str:
         path = os.path.join(self._work, "list")

@@ -49,7 +49,7 @@ def _choose_restore_phase(what: str, keys: Collection[str]) -> str:
     return "keys" if any(what[: space.start()] in keys for space in re.finditer(" ", what)) else "later"
 
 
-def hash_dump(dump: str, publication: str) -> str:
+def hash_schema_dump(dump: str, publication: str) -> str:
     """Hash a schema dump, ignoring the changes made by the upgrade itself."""
     kept = (
         line

@@ -52,7 +52,7 @@ class LogicalSwitchover:
         self._replication = ReplicationObjects(self._old, self._host.state["system"])
         self._begun = 0.0
 
-    def run(self) -> dict[str, float | bool]:
+    def cut_over(self) -> dict[str, float | bool]:
         """Run or resume the cutover. Return the downtime and whether clients can write."""
         self._begun = time.monotonic()
         if not stages.has_reached_stage(self._host.state, stages.STOPPED):

@@ -72,7 +72,7 @@ class TargetServer:
         self.host.start_detached_server(self.server, self.settings, self.log_path)
         return False
 
-    def create(self, plan: Mapping[str, Any], source: TargetPrimary | None) -> bool:
+    def create_unless_reusable(self, plan: Mapping[str, Any], source: TargetPrimary | None) -> bool:
         """Create and start an empty copy, or a standby of source if given. Return whether anything changed.
 
         plan comes from planning.py. An existing copy is reused. Raises OperationError, OSError.
@@ -81,7 +81,7 @@ class TargetServer:
             ran = self.ensure_running()
             if source is None or self._wait_for_streaming():
                 return not ran
-        self._delete_data_and_state(plan, primary=source is None)
+        self._reset_data_and_state(plan, primary=source is None)
         if source is None:
             self._initialize_primary()
         else:
@@ -109,7 +109,7 @@ class TargetServer:
         system = source.system if source else state.get("system")
         return is_recorded and state["primary"] == (source is None) and bool(system) and state.get("system") == system
 
-    def _delete_data_and_state(self, plan: Mapping[str, Any], *, primary: bool) -> None:
+    def _reset_data_and_state(self, plan: Mapping[str, Any], *, primary: bool) -> None:
         """Remove any existing copy and reset the state. Raises OperationError, OSError."""
         host = self.host
         if host.new.has_data_directory:
@@ -137,7 +137,7 @@ class TargetServer:
         where = settings.build_primary_conninfo(self.member, source.host, (source.target_port, source.port))
         login = self.member["postgresql"]["authentication"]["replication"]
         options = ["--write-recovery-conf", "--checkpoint=fast", "--wal-method=stream", "--progress"]
-        self.server.run(
+        self.server.run_as_server_user(
             "pg_basebackup", f"--pgdata={self.server.data_dir}", f"--dbname={where}", *options,
             environment={"PGPASSWORD": login.get("password", "")}, progress="Cloning the new primary",
         )  # fmt: skip

@@ -93,6 +93,6 @@ def _dry_run_deferred_ddl(target: TargetServer, database: str) -> str:
     old, new = target.host.old, target.server
     with target.host.open_temp_directory() as work:
         schema = SchemaDump(old, new, database, work)
-        script = schema.render_sql(schema.plan_restore(old.query(queries.CONTENTS, database)["keys"]).last)
+        script = schema.render_sql(schema.list_restore_phases(old.query(queries.CONTENTS, database)["keys"]).last)
     new.restore_script(f"BEGIN; {script}\nROLLBACK;", database)
     return script

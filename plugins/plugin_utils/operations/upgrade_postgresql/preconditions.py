@@ -10,7 +10,7 @@ from ....module_utils.errors import OperationError
 from ....module_utils.formatting import format_size
 from ....module_utils.postgresql_upgrade import stages
 from ..framework import Context, Values, join_sentences
-from .state import Upgrade, UpgradeProgress
+from .state import ObservedUpgrade, UpgradeProgress
 
 NOT_INSTALLED = "The new version is not installed yet. Without --check, the playbook installs and validates it before stopping services."
 FINISH_UPGRADE = "Rerun upgrade_postgresql.yml without upgrade_action to complete the upgrade"
@@ -51,7 +51,7 @@ def require_no_interrupted_rollback(progress: UpgradeProgress) -> None:
         )
 
 
-def require_separate_data_directories(upgrade: Upgrade) -> None:
+def require_separate_data_directories(upgrade: ObservedUpgrade) -> None:
     """Raise OperationError if both versions have the same data directory on any member."""
     for installations in upgrade.installations.values():
         if (data_dir := installations["old"]["data_dir"]) == installations["new"]["data_dir"]:
@@ -89,7 +89,7 @@ def find_rehearsal_problem(rehearsals: Mapping[str, Values], accepted: Sequence[
     return f"{problem} (run this playbook with -e upgrade_action=rehearse first, or skip the rehearsal with -e upgrade_accept=rehearsal)"
 
 
-def describe_in_place_plan(upgrade: Upgrade, plan: Values, rehearsal_problem: str) -> str:
+def describe_in_place_plan(upgrade: ObservedUpgrade, plan: Values, rehearsal_problem: str) -> str:
     """Return what an in-place upgrade will do, and how long clients will wait."""
     return join_sentences(
         f"The primary {upgrade.primary} will be upgraded in place from PostgreSQL {upgrade.old_version} to {upgrade.new_version},"
@@ -102,7 +102,7 @@ def describe_in_place_plan(upgrade: Upgrade, plan: Values, rehearsal_problem: st
     )
 
 
-def describe_logical_plan(upgrade: Upgrade, plan: Values, in_place_problems: Sequence[str]) -> str:
+def describe_logical_plan(upgrade: ObservedUpgrade, plan: Values, in_place_problems: Sequence[str]) -> str:
     """Return what a logical upgrade will do, and how long it will take."""
     return join_sentences(
         f"The primary {upgrade.primary} will be upgraded from PostgreSQL {upgrade.old_version} to {upgrade.new_version}"

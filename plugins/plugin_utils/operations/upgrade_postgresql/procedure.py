@@ -14,8 +14,8 @@ from ....module_utils.postgresql_upgrade import stages
 from .. import primary_restart
 from ..framework import Context, OperatorMessage, Procedure, Stage, StepError, Values, VariableQuery, join_sentences
 from . import preconditions, steps
-from .state import Upgrade, UpgradeProgress
-from .steps import COPY_MODULE, run_module_step
+from .state import ObservedUpgrade, UpgradeProgress
+from .steps import COPY_MODULE, run_upgrade_module
 
 SKIP_REPLICA_WAIT = "add -e upgrade_skip_replica_wait=true to let the primary accept writes before a replica is ready"
 
@@ -29,16 +29,20 @@ def run(context: Context) -> Procedure:
     if action != "rollback":
         preconditions.require_no_interrupted_rollback(progress)
     recorded = progress.find_recorded_versions(action)
-    yield steps.include_task_file("Locate the old and new installations", members, "locate_installations", **recorded)
+    yield steps.include_upgrade_tasks(
+        "Locate the old and new installations", members, "locate_installations", **recorded
+    )
     installations = yield VariableQuery("__upgrade_installations")
-    upgrade = Upgrade(context.options, members, context.list_group_hosts("balancer"), progress, installations, {})
+    upgrade = ObservedUpgrade(
+        context.options, members, context.list_group_hosts("balancer"), progress, installations, {}
+    )
 
     if action == "cleanup":
         # A rerun would take a member that has deleted its record for one that still needs the upgrade.
         for record in progress.records.values():
             stages.require_upgrade_finished(record)
         with_record = [name for name in members if progress.records[name]]
-        yield run_module_step("Delete the old data", with_record, upgrade, "cleanup")
+        yield run_upgrade_module("Delete the old data", with_record, upgrade, "cleanup")
     elif action == "rehearse":
         yield from _rehearse_upgrade(context, upgrade)
     elif action == "rollback":
@@ -53,17 +57,17 @@ def run(context: Context) -> Procedure:
         yield from _upgrade_cluster(context, upgrade)
 
 
-def _find_primary(upgrade: Upgrade) -> Procedure:
+def _find_primary(upgrade: ObservedUpgrade) -> Procedure:
     (answer,) = (yield steps.query_patroni("Find the primary", upgrade.members[:1])).values()
     return replace(upgrade, patroni=answer["result"])
 
 
-def _install_new_version(upgrade: Upgrade, hosts: list[str]) -> Procedure:
+def _install_new_version(upgrade: ObservedUpgrade, hosts: list[str]) -> Procedure:
     name = "Install the new version alongside the old one"
-    yield steps.include_task_file(name, hosts, "install_packages", version=upgrade.new_version)
+    yield steps.include_upgrade_tasks(name, hosts, "install_packages", version=upgrade.new_version)
 
 
-def _rehearse_upgrade(context: Context, upgrade: Upgrade) -> Procedure:
+def _rehearse_upgrade(context: Context, upgrade: ObservedUpgrade) -> Procedure:
     backups, installation = context.list_group_hosts("backup"), upgrade.installations[upgrade.members[0]]["new"]
     yield from _install_new_version(upgrade, backups)
     for result in (yield steps.rehearse_upgrade([] if context.check_mode else backups[:1], installation)).values():
@@ -74,7 +78,7 @@ def _rehearse_upgrade(context: Context, upgrade: Upgrade) -> Procedure:
         )
 
 
-def _upgrade_cluster(context: Context, upgrade: Upgrade) -> Procedure:
+def _upgrade_cluster(context: Context, upgrade: ObservedUpgrade) -> Procedure:
     """Build the logical copy if the method needs one and, unless only that was requested, move the clients to the new version."""
     # After an interruption clients may be without a server, so nothing is validated again.
     if not upgrade.is_resumed:
@@ -100,7 +104,7 @@ def _upgrade_cluster(context: Context, upgrade: Upgrade) -> Procedure:
     if not (upgrade.is_resumed and upgrade.progress.has_allowed_writes):
         yield from _cut_over_to_copy(upgrade) if is_logical else _upgrade_in_place(upgrade, plan)
     # These replicas are started separately because any that lagged must be recloned, which can take a long time.
-    yield run_module_step(
+    yield run_upgrade_module(
         "Start the other replicas with the upgraded data", upgrade.members, upgrade, "start", lead=False
     )
     yield steps.start_members("Wait for all replicas to start streaming", upgrade.members)
@@ -110,10 +114,10 @@ def _upgrade_cluster(context: Context, upgrade: Upgrade) -> Procedure:
     analyzed = [name for name in context.hosts if name == upgrade.primary and not is_logical]
     name = "Collect the statistics that pg_upgrade does not transfer"
     extensions = (
-        (yield run_module_step(name, analyzed, upgrade, "statistics")).get(upgrade.primary, {}).get("extensions")
+        (yield run_upgrade_module(name, analyzed, upgrade, "statistics")).get(upgrade.primary, {}).get("extensions")
     )
     _require_no_failed_hosts(context)
-    yield run_module_step("Record that the upgrade is complete", upgrade.members, upgrade, "done")
+    yield run_upgrade_module("Record that the upgrade is complete", upgrade.members, upgrade, "done")
     old_data_dir = upgrade.installations[upgrade.primary or upgrade.members[0]]["old"]["data_dir"]
     yield OperatorMessage(
         join_sentences(
@@ -133,7 +137,7 @@ def _require_no_failed_hosts(context: Context) -> None:
         )
 
 
-def _plan_upgrade(context: Context, upgrade: Upgrade) -> Procedure:
+def _plan_upgrade(context: Context, upgrade: ObservedUpgrade) -> Procedure:
     """Report all blockers before any service is stopped. Return whether the upgrade is logical, and the primary's plan."""
     members, requested = upgrade.members, upgrade.requested_method
     rehearsers = context.list_group_hosts("backup")[:1] if upgrade.action == "upgrade" else []
@@ -147,12 +151,12 @@ def _plan_upgrade(context: Context, upgrade: Upgrade) -> Procedure:
     problems += [] if health["answered_by"] else health["errors"]
 
     name = "Check the prerequisites for an in-place upgrade"
-    plans = yield run_module_step(name, [] if requested == stages.LOGICAL else members, upgrade, "plan")
+    plans = yield run_upgrade_module(name, [] if requested == stages.LOGICAL else members, upgrade, "plan")
     in_place_problems = preconditions.list_host_problems(plans)
     is_logical = requested == stages.LOGICAL or (requested == "auto" and bool(in_place_problems))
     if is_logical:
         name = "Check the prerequisites for upgrading with logical replication"
-        plans = yield run_module_step(name, members, upgrade, "plan", COPY_MODULE)
+        plans = yield run_upgrade_module(name, members, upgrade, "plan", COPY_MODULE)
     if method_problems := preconditions.list_host_problems(plans):
         # If neither method is possible, report the reasons for both.
         problems += dict.fromkeys([*in_place_problems, *method_problems])
@@ -177,7 +181,7 @@ def _plan_upgrade(context: Context, upgrade: Upgrade) -> Procedure:
     return is_logical, plan
 
 
-def _build_logical_copy(context: Context, upgrade: Upgrade, plan: Values) -> Procedure:
+def _build_logical_copy(context: Context, upgrade: ObservedUpgrade, plan: Values) -> Procedure:
     """Replicate the cluster to the new version while it stays online. The modules skip the work that is done."""
     primary = [upgrade.primary]
     yield steps.enable_logical_replication(primary)
@@ -186,10 +190,10 @@ def _build_logical_copy(context: Context, upgrade: Upgrade, plan: Values) -> Pro
         yield from primary_restart.restart_if_pending(context, cluster, "upgrade")
     yield steps.stage_new_patroni_config(upgrade)
     name = "Initialize the new cluster on the primary host"
-    (created,) = (yield run_module_step(name, primary, upgrade, "make", COPY_MODULE, plan=plan)).values()
+    (created,) = (yield run_upgrade_module(name, primary, upgrade, "make", COPY_MODULE, plan=plan)).values()
     create_standbys = steps.create_standbys(upgrade.replicas, upgrade, plan, created["state"]["system"])
     yield create_standbys
-    yield run_module_step("Copy roles, schemas and rows", primary, upgrade, "copy", COPY_MODULE)
+    yield run_upgrade_module("Copy roles, schemas and rows", primary, upgrade, "copy", COPY_MODULE)
     # The initial copy can take a long time. A standby that has fallen behind the retained WAL is rebuilt.
     yield replace(create_standbys, name="Ensure that each standby is streaming")
     if upgrade.action == "copy":
@@ -199,10 +203,10 @@ def _build_logical_copy(context: Context, upgrade: Upgrade, plan: Values) -> Pro
         )
     else:
         name, seconds = "Compare the data in the old and new clusters", upgrade.options["upgrade_compare_seconds"]
-        yield run_module_step(name, primary, upgrade, "verify", COPY_MODULE, compare_seconds=seconds)
+        yield run_upgrade_module(name, primary, upgrade, "verify", COPY_MODULE, compare_seconds=seconds)
 
 
-def _cut_over_to_copy(upgrade: Upgrade) -> Procedure:
+def _cut_over_to_copy(upgrade: ObservedUpgrade) -> Procedure:
     armed: Values = {}
     try:
         yield steps.suppress_alerts(upgrade.members)
@@ -215,13 +219,13 @@ def _cut_over_to_copy(upgrade: Upgrade) -> Procedure:
         _require_all_balancers(upgrade, armed)
         switched = (yield steps.switch_to_copy(upgrade.members, upgrade)).get(upgrade.primary, {})
         position = switched.get("state", {}).get("position", "")
-        yield run_module_step(
+        yield run_upgrade_module(
             "Stop the old version on the replicas", upgrade.replicas, upgrade, "stop", position=position
         )
         # If Patroni did not detect the standby in time, clients are still waiting for this replica.
-        yield run_module_step("Start the first replica on the new version", upgrade.replicas[:1], upgrade, "start")
+        yield run_upgrade_module("Start the first replica on the new version", upgrade.replicas[:1], upgrade, "start")
         name = "Allow client connections once a replica is streaming"
-        yield run_module_step(name, [upgrade.primary], upgrade, "open", wait_timeout=60)
+        yield run_upgrade_module(name, [upgrade.primary], upgrade, "open", wait_timeout=60)
     except OperationError as error:
         yield from _roll_back_after_error(
             upgrade, error, f"the cluster is still running PostgreSQL {upgrade.old_version}", may_be_open=True
@@ -232,7 +236,7 @@ def _cut_over_to_copy(upgrade: Upgrade) -> Procedure:
         yield OperatorMessage(f"Clients were paused for {switched['seconds']} seconds.")
 
 
-def _upgrade_in_place(upgrade: Upgrade, plan: Values) -> Procedure:
+def _upgrade_in_place(upgrade: ObservedUpgrade, plan: Values) -> Procedure:
     paused: Values = {}
     may_be_open = False
     try:
@@ -257,31 +261,31 @@ def _upgrade_in_place(upgrade: Upgrade, plan: Values) -> Procedure:
         yield steps.resume_pools(list(paused))
 
 
-def _require_all_balancers(upgrade: Upgrade, results: Values) -> None:
+def _require_all_balancers(upgrade: ObservedUpgrade, results: Values) -> None:
     if missing := [name for name in upgrade.balancers if name not in results]:
         raise OperationError(f"The pools on {', '.join(missing)} cannot be paused")
 
 
-def _upgrade_data_directories(upgrade: Upgrade) -> Procedure:
+def _upgrade_data_directories(upgrade: ObservedUpgrade) -> Procedure:
     """Stop the old version, run pg_upgrade and start the new primary. Return the replica to start first in a list, if there is one."""
     primary = upgrade.primary
-    (stopped,) = (yield run_module_step("Stop the primary", [primary], upgrade, "stop")).values()
+    (stopped,) = (yield run_upgrade_module("Stop the primary", [primary], upgrade, "stop")).values()
     results = yield steps.run_pg_upgrade(upgrade.members, upgrade, stopped["state"].get("position", ""))
     if problem := results[primary].get("problem"):
         raise OperationError(f"pg_upgrade: {problem}")
     # Until the new version starts, the primary's old data is intact and can serve again.
-    if upgrade.is_replica_required and not UpgradeProgress.from_results(results).list_current_replicas(primary):
+    if upgrade.is_replica_required and not UpgradeProgress.from_results(results).list_caught_up_replicas(primary):
         raise OperationError(
             "No replica had received all WAL when the primary stopped, so every replica would have to be recloned",
             f"Rerun the playbook when replication lag is lower, or {SKIP_REPLICA_WAIT}",
         )
-    yield run_module_step("Start the new primary for replication only", [primary], upgrade, "start")
+    yield run_upgrade_module("Start the new primary for replication only", [primary], upgrade, "start")
     hosts = upgrade.members if upgrade.replicas else []
-    yield steps.include_task_file(
+    yield steps.include_upgrade_tasks(
         "Pass the primary's catalogs to the replicas", hosts, "read_catalogs", primary=primary
     )
     results = yield steps.link_replicas_and_reindex(upgrade.members, upgrade)
-    first_replica = UpgradeProgress.from_results(results).list_current_replicas(primary)[:1]
+    first_replica = UpgradeProgress.from_results(results).list_caught_up_replicas(primary)[:1]
     if upgrade.is_replica_required and not first_replica:
         raise OperationError(
             "All replicas must be recloned because their data files differ from those on the primary",
@@ -289,11 +293,13 @@ def _upgrade_data_directories(upgrade: Upgrade) -> Procedure:
         )
     # With a single fork, the primary would block waiting for a replica that has not been started.
     if (yield VariableQuery("ansible_forks"))[primary] == 1:
-        yield run_module_step("Start the first replica early", first_replica, upgrade, "start")
+        yield run_upgrade_module("Start the first replica early", first_replica, upgrade, "start")
     return first_replica
 
 
-def _roll_back_after_error(upgrade: Upgrade, error: OperationError, outcome: str, may_be_open: bool) -> Procedure:
+def _roll_back_after_error(
+    upgrade: ObservedUpgrade, error: OperationError, outcome: str, may_be_open: bool
+) -> Procedure:
     """Roll back on the members that respond, then raise OperationError. With may_be_open, the primary may have allowed clients."""
     if not isinstance(error, StepError):
         yield OperatorMessage(f"{str(error).removesuffix('.')}.")
@@ -308,7 +314,7 @@ def _roll_back_after_error(upgrade: Upgrade, error: OperationError, outcome: str
     raise OperationError(f"Nothing was upgraded, and {outcome}", "Fix the error above, then rerun the playbook")
 
 
-def _roll_back_on_request(context: Context, upgrade: Upgrade) -> Procedure:
+def _roll_back_on_request(context: Context, upgrade: ObservedUpgrade) -> Procedure:
     members, before = upgrade.members, upgrade.progress
     if not (before.is_logical or any(map(stages.has_upgrade_record, before.records.values()))):
         raise OperationError(f"No upgrade is in progress on {', '.join(members)}. Nothing was changed")
@@ -327,10 +333,10 @@ def _roll_back_on_request(context: Context, upgrade: Upgrade) -> Procedure:
     _require_no_failed_hosts((yield Stage("finish", variables)))
     # The record is kept until the hosts and the stanza have the old version again, so that a rerun can complete that.
     if upgrade.is_lossy_rollback:
-        yield run_module_step("Record that the rollback is complete", members, upgrade, "forget")
+        yield run_upgrade_module("Record that the rollback is complete", members, upgrade, "forget")
 
 
-def _roll_back(upgrade: Upgrade, progress: UpgradeProgress) -> Procedure:
+def _roll_back(upgrade: ObservedUpgrade, progress: UpgradeProgress) -> Procedure:
     """Return to the old version from any stage before clients have written, or from a logical upgrade until its cleanup."""
     members, restarts = list(progress.records), progress.has_stopped_old_version
     leader = progress.choose_rollback_leader(upgrade.primary, upgrade.patroni_leader)
@@ -346,10 +352,10 @@ def _roll_back(upgrade: Upgrade, progress: UpgradeProgress) -> Procedure:
         source = leader if restarts else upgrade.primary
         yield steps.disable_logical_replication([name for name in members if name == source], upgrade)
     if not upgrade.is_lossy_rollback:
-        yield run_module_step("Clear the upgrade state", members, upgrade, "forget")
+        yield run_upgrade_module("Clear the upgrade state", members, upgrade, "forget")
 
 
-def _restart_old_version(upgrade: Upgrade, progress: UpgradeProgress, leader: str) -> Procedure:
+def _restart_old_version(upgrade: ObservedUpgrade, progress: UpgradeProgress, leader: str) -> Procedure:
     members, last = list(progress.records), upgrade.patroni_leader or upgrade.primary
     to_restore = [name for name in members if name not in progress.find_rolled_back_members()]
     yield steps.suppress_alerts(members)
@@ -359,7 +365,7 @@ def _restart_old_version(upgrade: Upgrade, progress: UpgradeProgress, leader: st
     # A completed upgrade has deleted the old configuration.
     finished = [name for name in members if stages.has_reached_stage(progress.records[name], stages.DONE)]
     name = "Write the Patroni configuration for the old version"
-    yield steps.include_task_file(
+    yield steps.include_upgrade_tasks(
         name, finished, "write_patroni_config", version=upgrade.old_version, file="config.before.yml"
     )
     yield steps.restore_old_data(to_restore, upgrade, leader)

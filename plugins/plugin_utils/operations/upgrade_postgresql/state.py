@@ -64,7 +64,7 @@ class UpgradeProgress:
         record = next(filter(None, [*self.stopped_records.values(), *self.pending_copy_records, *finished]), None)
         return {"old": record["old"], "new": record["new"]} if record else {}
 
-    def list_current_replicas(self, primary: str) -> list[str]:
+    def list_caught_up_replicas(self, primary: str) -> list[str]:
         """Return the replicas that have all of the primary's data, so that they need not be recloned."""
         return [name for name, record in self.records.items() if name != primary and record and not record.get("late")]
 
@@ -90,7 +90,7 @@ class UpgradeProgress:
 
 
 @dataclass(frozen=True)
-class Upgrade:
+class ObservedUpgrade:
     """What a run has observed before it changes anything.
 
     installations has each member's `old` and `new` installation, and patroni the result of patroni_cluster_info, if Patroni responds.

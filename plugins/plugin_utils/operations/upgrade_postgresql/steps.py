@@ -10,35 +10,40 @@ from ....module_utils.patroni.config import UPGRADE_SLOTS
 from ...model.secrets import build_variable_ref
 from ..framework import Step, StepHost, Task, Tasks, Values, step
 from ..shared_steps import START_PATRONI, SUPPRESS_PRIMARY_ALERTS, build_pool_state_task, wait_for_member
-from .state import Upgrade
+from .state import ObservedUpgrade
 
 UPGRADE_MODULE, COPY_MODULE = "_postgresql_upgrade", "_postgresql_upgrade_copy"
 # Set on the replicas by read_catalogs.yml.
 CATALOGS = build_variable_ref("__upgrade_catalogs")
 
 
-def include_task_file(name: str, hosts: Sequence[str], stem: str, **variables: Any) -> Step:
+def include_upgrade_tasks(name: str, hosts: Sequence[str], stem: str, **variables: Any) -> Step:
     """Return the step that includes one of the playbook's task files."""
     return Step(name, hosts, task_file=f"_upgrade_postgresql/tasks/{stem}.yml", variables=variables)
 
 
-def stage_new_patroni_config(upgrade: Upgrade) -> Step:
+def stage_new_patroni_config(upgrade: ObservedUpgrade) -> Step:
     """Return the step that writes the configuration that Patroni will use once the old version has stopped."""
     name = "Stage the Patroni configuration for the new version"
-    return include_task_file(
+    return include_upgrade_tasks(
         name, upgrade.members, "write_patroni_config", version=upgrade.new_version, file="config.yml"
     )
 
 
-def run_module_step(
-    name: str, hosts: Sequence[str], upgrade: Upgrade, action: str, module: str = UPGRADE_MODULE, **arguments: Any
+def run_upgrade_module(
+    name: str,
+    hosts: Sequence[str],
+    upgrade: ObservedUpgrade,
+    action: str,
+    module: str = UPGRADE_MODULE,
+    **arguments: Any,
 ) -> Step:
     """Return the step in which all hosts run the same step of an upgrade module. Each returns its `state`."""
     return Step(name, hosts, lambda host: [_build_upgrade_task(host, upgrade, action, module, **arguments)])
 
 
 def _build_upgrade_task(
-    host: StepHost, upgrade: Upgrade, action: str, module: str = UPGRADE_MODULE, **arguments: Any
+    host: StepHost, upgrade: ObservedUpgrade, action: str, module: str = UPGRADE_MODULE, **arguments: Any
 ) -> Task:
     ports, patroni = host.plan["ports"], host.plan["patroni"]
     replica = "streaming" if patroni["synchronous_mode"] == "asynchronous" else "synchronous"
@@ -117,7 +122,7 @@ def wait_for_pending_restart(host: StepHost, primary: str) -> Tasks:
 
 
 @step("Create standbys for the new cluster on the other hosts")
-def create_standbys(host: StepHost, upgrade: Upgrade, plan: Values, system: str) -> Tasks:
+def create_standbys(host: StepHost, upgrade: ObservedUpgrade, plan: Values, system: str) -> Tasks:
     """An existing standby is kept if it streams from the cluster with this system identifier."""
     source = {"host": host.plan["addresses"][upgrade.primary], "system": system}
     ports = {"target_port": host.plan["ports"]["postgresql_copy"], "port": host.plan["ports"]["postgresql"]}
@@ -161,7 +166,7 @@ def resume_pools(host: StepHost) -> Tasks:
 
 
 @step("Pause all pools and cut over")
-def switch_to_copy(host: StepHost, upgrade: Upgrade) -> Tasks:
+def switch_to_copy(host: StepHost, upgrade: ObservedUpgrade) -> Tasks:
     """A single process on the primary pauses and resumes all pools. Return the `seconds`, and whether it has `opened` the cluster."""
     timeout = host.options["upgrade_pause_timeout"]
     arguments = {"wait_timeout": timeout + 60}
@@ -176,19 +181,19 @@ def switch_to_copy(host: StepHost, upgrade: Upgrade) -> Tasks:
 
 
 @step("Initialize the new cluster and run checkpoints")
-def initialize_new_cluster(host: StepHost, upgrade: Upgrade, plan: Values) -> Tasks:
+def initialize_new_cluster(host: StepHost, upgrade: ObservedUpgrade, plan: Values) -> Tasks:
     """Only the primary records the plan."""
     yield _build_upgrade_task(host, upgrade, "prepare", plan=plan if host.name == upgrade.primary else {})
 
 
 @step("Run pg_upgrade on the primary and stop the replicas")
-def run_pg_upgrade(host: StepHost, upgrade: Upgrade, position: str) -> Tasks:
+def run_pg_upgrade(host: StepHost, upgrade: ObservedUpgrade, position: str) -> Tasks:
     """Each replica waits for the primary's final WAL before stopping. The primary returns the `problem`, if any."""
     yield _build_upgrade_task(host, upgrade, "upgrade" if host.name == upgrade.primary else "stop", position=position)
 
 
 @step("Create the replica data directories and rebuild collation-dependent indexes")
-def link_replicas_and_reindex(host: StepHost, upgrade: Upgrade) -> Tasks:
+def link_replicas_and_reindex(host: StepHost, upgrade: ObservedUpgrade) -> Tasks:
     """A replica records that it is `late` if its files differ from those on the primary."""
     if host.name == upgrade.primary:
         yield _build_upgrade_task(host, upgrade, "sort", statistics_seconds=host.options["upgrade_statistics_seconds"])
@@ -197,7 +202,7 @@ def link_replicas_and_reindex(host: StepHost, upgrade: Upgrade) -> Tasks:
 
 
 @step("Start the first replica and allow client connections")
-def start_replica_and_allow_clients(host: StepHost, upgrade: Upgrade) -> Tasks:
+def start_replica_and_allow_clients(host: StepHost, upgrade: ObservedUpgrade) -> Tasks:
     """The primary waits until the replica is streaming."""
     yield _build_upgrade_task(host, upgrade, "open" if host.name == upgrade.primary else "start", wait_timeout=60)
 
@@ -214,7 +219,7 @@ def stop_members(name: str, hosts: Sequence[str]) -> Step:
 
 
 @step("Restore the old data directory")
-def restore_old_data(host: StepHost, upgrade: Upgrade, leader: str) -> Tasks:
+def restore_old_data(host: StepHost, upgrade: ObservedUpgrade, leader: str) -> Tasks:
     """The leader also registers the old cluster in etcd."""
     yield _build_upgrade_task(host, upgrade, "back", lead=host.name == leader)
 
@@ -229,7 +234,7 @@ def set_current_passwords(host: StepHost) -> Tasks:
 
 
 @step("Remove the logical replication objects and the upgrade's entry in ignore_slots")
-def disable_logical_replication(host: StepHost, upgrade: Upgrade) -> Tasks:
+def disable_logical_replication(host: StepHost, upgrade: ObservedUpgrade) -> Tasks:
     """Patroni would drop the slots of other consumers if the declared entries were removed too."""
     yield _build_upgrade_task(host, upgrade, "tidy", COPY_MODULE)
     config = {"ignore_slots": host.plan["patroni"]["dynamic"].get("ignore_slots")}
