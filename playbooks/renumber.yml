@@ -64,7 +64,26 @@
 - name: Add the new addresses to the firewall and the certificates
   ansible.builtin.import_playbook: _site/host.yml
 
-- name: Reconfigure etcd, Patroni and Valkey with the new addresses
+- name: Reconfigure etcd with the new addresses
+  hosts: etcd
+  gather_facts: false
+  strategy: ansible.builtin.linear
+  become: true
+  any_errors_fatal: true
+  vars:
+    __operation: renumber
+    __stage: etcd
+  tasks:
+    - name: Run the operation
+      ansible.builtin.import_tasks: _operation/tasks/main.yml
+
+# If every member's address changed, etcd was unreachable until now.
+- name: Check the preconditions
+  ansible.builtin.import_playbook: _common/preconditions.yml
+  vars:
+    __action: renumber
+
+- name: Reconfigure Patroni, Valkey and pgBackRest with the new addresses
   ansible.builtin.import_playbook: _renumber/members.yml
 
 - name: Reconfigure the remaining services and verify the cluster

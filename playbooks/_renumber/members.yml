@@ -1,24 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 # These services store peer addresses in their own state, so updating the configuration is not enough.
-- name: Reconfigure etcd with the new addresses
-  hosts: etcd
-  gather_facts: false
-  strategy: ansible.builtin.linear
-  become: true
-  any_errors_fatal: true
-  tasks:
-    - name: Update the etcd member addresses
-      ansible.builtin.include_role:
-        name: holdfast.persistence.etcd
-        tasks_from: renumber.yml
-
-# If every member's address changed, etcd was unreachable until now.
-- name: Check the preconditions
-  ansible.builtin.import_playbook: ../_common/preconditions.yml
-  vars:
-    __action: renumber
-
 - name: Reconfigure Patroni with the new addresses
   hosts: postgresql
   gather_facts: false

@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# __etcd_start: whether the member is also started.
+# __etcd_start: true to also start the member.
 - name: configure | Validate the certificates
   ansible.builtin.include_tasks: validate.yml
   when: (cluster_plan.etcd.peer_name | length > 0 or cluster_plan.tls.revoked | length > 0) and not ansible_check_mode
@@ -25,5 +25,5 @@
         defer: [restart]
         guard: "{{ cluster_plan.etcd.health_check }}"
         guard_timeout: "{{ cluster_plan.etcd.restart_timeout }}"
-        only_if: "{{ __etcd_start }}"
+        only_if: "{{ __etcd_start | default(false) }}"
   register: __etcd_configured

@@ -120,6 +120,17 @@ def test_blocked_release_upgrade_changes_nothing() -> None:
     assert hosts.hosts == upgrade_release.Hosts().hosts
 
 
+@pytest.mark.parametrize(("moved", "is_redirected"), [([], False), (["db1"], False), (["db1", "db2"], True)])
+def test_peers_are_redirected_only_while_etcd_has_no_quorum(moved: list[str], is_redirected: bool) -> None:
+    """An existing quorum would be lost if all members restarted at once."""
+    hosts = renumber.Hosts()
+    hosts.former = {name: hosts.former[name] for name in moved}
+    hosts.run()
+    hosts.assert_complete()
+    assert ("Redirect peer traffic to the new addresses" in dict(hosts.list_steps())) == is_redirected
+    assert hosts.updated == set(renumber.ETCD)
+
+
 def test_renumbering_shows_only_the_hosts_that_move() -> None:
     hosts = renumber.Hosts()
     hosts.run()

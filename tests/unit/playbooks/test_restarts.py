@@ -36,7 +36,6 @@ EXEMPT_FILES = {
 # Files in which a host restarts only while all others wait: the loop around them, or their play, names one host a turn.
 ONE_AT_A_TIME = {
     "roles/etcd/tasks/join_member.yml": "members that were never part of the cluster, one of them a turn",
-    "roles/etcd/tasks/renumber_member.yml": "a loop over the members, each of which answers at its new address before the next one's turn",
 }
 # Files that run only while a service has stopped everywhere: nobody can miss what is not there, and one member alone would never be ready.
 DOWN_ALREADY = {
@@ -90,14 +89,6 @@ def test_restarts_are_found() -> None:
 def test_service_restarts_on_one_host_at_a_time(place: str, task: Task, unit: str) -> None:
     elsewhere = {*EXEMPT_FILES, *ONE_AT_A_TIME, *DOWN_ALREADY}
     assert task.get("throttle") == 1 or "restart" in task["defer"] or unit in EXEMPT_UNITS or place in elsewhere
-
-
-def test_peers_are_redirected_only_while_etcd_has_no_quorum() -> None:
-    """A quorum that stands would be lost if all members restarted at once."""
-    (caller,) = [
-        task for _place, task in list_all_tasks() if task.get("ansible.builtin.include_tasks") == "redirect_peers.yml"
-    ]
-    assert "__etcd_before.result.cluster.margin | default(-1) < 0" in caller["when"]
 
 
 @pytest.mark.parametrize("unit", EXEMPT_UNITS)
