@@ -8,7 +8,7 @@ from __future__ import annotations
 
 
 class ModuleDocFragment:
-    """The holdfast.persistence.postgresql documentation fragment."""
+    """The holdfast.persistence.postgresql documentation fragment and its pools section."""
 
     DOCUMENTATION = r"""
 options:
@@ -26,4 +26,36 @@ options:
     default: postgres
 requirements:
   - psycopg (3) or psycopg2 on the host that runs the module
+"""
+
+    POOLS = r"""
+options:
+  pools:
+    description: PgBouncer instances in front of the cluster.
+    type: dict
+    suboptions:
+      hosts:
+        description: PgBouncer addresses, keyed by host name.
+        type: dict
+        required: true
+      port:
+        description: PgBouncer port.
+        type: int
+        default: 6432
+      user:
+        description: PgBouncer admin console user.
+        type: str
+        default: pgbouncer_console
+      password:
+        description: Password for the admin console user.
+        type: str
+        required: true
+      ca_cert:
+        description: Path to the CA certificates.
+        type: path
+        required: true
+      client_cert:
+        description: Path to a PEM file containing the client certificate and private key.
+        type: path
+        required: true
 """

@@ -19,17 +19,9 @@ options:
   locked: {description: Users to set to C(NOLOGIN)., type: list, elements: str, default: []}
   retired: {description: Users to disable. Their passwords are also removed., type: list, elements: str, default: []}
   absent: {description: Users to drop. The module fails if any of them owns objects., type: list, elements: str, default: []}
-  pools:
-    description: PgBouncer instances to disconnect the users from.
-    type: dict
-    suboptions:
-      hosts: {description: PgBouncer addresses keyed by host name., type: dict, required: true}
-      port: {description: PgBouncer port., type: int, default: 6432}
-      password: {description: Password for C(pgbouncer_console)., type: str, required: true}
-      ca_cert: {description: Path to the CA certificates., type: path, required: true}
-      client_cert: {description: Path to the client certificate and its key., type: path, required: true}
 extends_documentation_fragment:
   - holdfast.persistence.postgresql
+  - holdfast.persistence.postgresql.pools
 """
 
 EXAMPLES = r"""
@@ -41,7 +33,7 @@ from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils.errors import OperationError
 from ..module_utils.host.polling import poll
-from ..module_utils.pgbouncer.remote_pools import build_console_clients
+from ..module_utils.pgbouncer.remote_pools import CONSOLE_OPTIONS, PASSWORD_OPTION, TLS_OPTIONS, build_console_clients
 from ..module_utils.postgresql.admin_session import LOGIN_OPTIONS, AdminSession, open_admin_session
 from ..module_utils.postgresql.client import SqlError
 from ..module_utils.postgresql.objects import SqlChange
@@ -71,7 +63,7 @@ def wait_for_nologin(session: AdminSession, users: list[str]) -> list[str]:
 
 def disconnect_clients(module: AnsibleModule, users: list[str]) -> None:
     """Disconnect the users from the pools. Clients that stay connected cannot run queries, so a failure is only a warning."""
-    for name, pool in build_console_clients({**module.params["pools"], "user": "pgbouncer_console"}).items():
+    for name, pool in build_console_clients(module.params["pools"]).items():
         try:
             with pool.connect("pgbouncer") as console:
                 for client in console.query("SHOW CLIENTS"):
@@ -135,19 +127,12 @@ def disable_and_drop_users(module: AnsibleModule, changes: list[str]) -> None:
 def main() -> None:
     """Run the module."""
     names = {"type": "list", "elements": "str", "default": []}
-    pools = {
-        "hosts": {"type": "dict", "required": True},
-        "port": {"type": "int", "default": 6432},
-        "password": {"type": "str", "required": True, "no_log": True},
-        "ca_cert": {"type": "path", "required": True},
-        "client_cert": {"type": "path", "required": True},
-    }
     module = AnsibleModule(
         argument_spec={
             "locked": names,
             "retired": names,
             "absent": names,
-            "pools": {"type": "dict", "options": pools},
+            "pools": {"type": "dict", "options": {**CONSOLE_OPTIONS, **PASSWORD_OPTION, **TLS_OPTIONS}},
             **LOGIN_OPTIONS,
         },
         supports_check_mode=True,

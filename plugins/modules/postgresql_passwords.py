@@ -126,7 +126,7 @@ from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils.errors import OperationError
 from ..module_utils.module_runner import run_module
-from ..module_utils.pgbouncer.remote_pools import build_console_clients
+from ..module_utils.pgbouncer.remote_pools import CONSOLE_OPTIONS, TLS_OPTIONS, build_console_clients
 from ..module_utils.postgresql.admin_session import LOGIN_OPTIONS, connect_local
 from ..module_utils.postgresql.client import Connection, SqlError
 from ..module_utils.postgresql.scram import generate_verifier, is_password_match, is_verifier
@@ -239,13 +239,10 @@ def main() -> None:
         "password": {"type": "str", "required": True, "no_log": True},
     }
     pools = {
-        "hosts": {"type": "dict", "required": True},
-        "port": {"type": "int", "default": 6432},
-        "user": {"type": "str", "default": "pgbouncer_console"},
+        **CONSOLE_OPTIONS,
         "auth_user": {"type": "str", "default": "pgbouncer"},
         "passwords": {"type": "list", "elements": "str", "required": True, "no_log": True},
-        "ca_cert": {"type": "path", "required": True},
-        "client_cert": {"type": "path", "required": True},
+        **TLS_OPTIONS,
     }
     argument_spec = {
         "users": {"type": "list", "elements": "dict", "required": True, "options": user},

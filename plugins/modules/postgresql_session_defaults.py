@@ -19,6 +19,7 @@ description:
   - Unlisted parameters are left unchanged, and a value of V(null) resets a parameter. All changes are applied in one transaction.
   - New defaults apply only to new connections. After a change, the server connections in O(pools) are recycled as they are released,
     without causing client errors. Session-mode clients keep the old settings until they reconnect.
+  - If any of the O(pools) is unreachable, the module fails before making changes.
   - Run this module on the primary host as a system user that can log in as a superuser.
 options:
   databases:
@@ -33,36 +34,9 @@ options:
     type: list
     elements: dict
     default: []
-  pools:
-    description: PgBouncer instances in front of the cluster. If any is unreachable, the module fails before making changes.
-    type: dict
-    suboptions:
-      hosts:
-        description: PgBouncer addresses, keyed by host name.
-        type: dict
-        required: true
-      port:
-        description: PgBouncer port.
-        type: int
-        default: 6432
-      user:
-        description: PgBouncer admin console user.
-        type: str
-        default: pgbouncer_console
-      password:
-        description: Password for the admin console user.
-        type: str
-        required: true
-      ca_cert:
-        description: Path to the CA certificates.
-        type: path
-        required: true
-      client_cert:
-        description: Path to a PEM file containing the client certificate and private key.
-        type: path
-        required: true
 extends_documentation_fragment:
   - holdfast.persistence.postgresql
+  - holdfast.persistence.postgresql.pools
 attributes:
   check_mode:
     description: Tests the changes in a transaction that is rolled back.
@@ -118,7 +92,7 @@ from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils.errors import OperationError
 from ..module_utils.pgbouncer.reconnect import recycle_server_connections
-from ..module_utils.pgbouncer.remote_pools import build_console_clients
+from ..module_utils.pgbouncer.remote_pools import CONSOLE_OPTIONS, PASSWORD_OPTION, TLS_OPTIONS, build_console_clients
 from ..module_utils.postgresql.admin_session import LOGIN_OPTIONS, connect_local
 from ..module_utils.postgresql.client import Connection, SqlError
 from ..module_utils.postgresql.session_defaults import (
@@ -248,20 +222,12 @@ def reconcile_defaults(module: AnsibleModule, connection: Connection) -> dict[st
 
 def main() -> None:
     """Run the module."""
-    pools = {
-        "hosts": {"type": "dict", "required": True},
-        "port": {"type": "int", "default": 6432},
-        "user": {"type": "str", "default": "pgbouncer_console"},
-        "password": {"type": "str", "required": True, "no_log": True},
-        "ca_cert": {"type": "path", "required": True},
-        "client_cert": {"type": "path", "required": True},
-    }
     module = AnsibleModule(
         argument_spec={
             "databases": {"type": "list", "elements": "dict", "default": []},
             "roles": {"type": "list", "elements": "dict", "default": []},
             **LOGIN_OPTIONS,
-            "pools": {"type": "dict", "options": pools},
+            "pools": {"type": "dict", "options": {**CONSOLE_OPTIONS, **PASSWORD_OPTION, **TLS_OPTIONS}},
         },
         supports_check_mode=True,
     )

@@ -18,16 +18,18 @@ from ..host.polling import Deadline
 from ..postgresql.client import Connection, SqlClient, SqlError, build_tls_parameters
 from .pause import CONSOLE, list_paused_databases, pause_all_pools, resume_databases
 
-# Argument spec for the `pools` module option.
+# Suboptions of the modules' `pools` option.
+CONSOLE_OPTIONS = {
+    "hosts": {"type": "dict", "required": True},
+    "port": {"type": "int", "default": 6432},
+    "user": {"type": "str", "default": "pgbouncer_console"},
+}
+PASSWORD_OPTION = {"password": {"type": "str", "required": True, "no_log": True}}
+TLS_OPTIONS = {"ca_cert": {"type": "path", "required": True}, "client_cert": {"type": "path", "required": True}}
+# The `pools` option of the modules that pause PgBouncer.
 POOLS_OPTION = {
     "type": "dict",
-    "options": {
-        "hosts": {"type": "dict", "required": True},
-        "port": {"type": "int", "default": 6432},
-        "user": {"type": "str", "default": "pgbouncer_console"},
-        "password": {"type": "str", "required": True, "no_log": True},
-        "pause_timeout": {"type": "float", "default": 5},
-    },
+    "options": {**CONSOLE_OPTIONS, **PASSWORD_OPTION, "pause_timeout": {"type": "float", "default": 5}},
 }
 
 
