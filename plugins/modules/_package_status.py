@@ -58,6 +58,7 @@ from ..module_utils.host.apt.policy import (
     parse_process_start_time,
 )
 from ..module_utils.host.files.content import read_text
+from ..module_utils.module_runner import run_module
 
 DELETED = " (deleted)"
 
@@ -130,23 +131,20 @@ def run(module: AnsibleModule) -> dict[str, Any]:
 
 def main() -> None:
     """Run the module."""
-    module = AnsibleModule(
-        argument_spec={
-            "programs": {
-                "type": "list",
-                "elements": "dict",
-                "required": True,
-                "options": {
-                    "name": {"type": "str", "required": True},
-                    "packages": {"type": "list", "elements": "str", "required": True},
-                    "pid_file": {"type": "path"},
-                },
+    argument_spec = {
+        "programs": {
+            "type": "list",
+            "elements": "dict",
+            "required": True,
+            "options": {
+                "name": {"type": "str", "required": True},
+                "packages": {"type": "list", "elements": "str", "required": True},
+                "pid_file": {"type": "path"},
             },
-            "upgrades": {"type": "bool", "default": True},
         },
-        supports_check_mode=True,
-    )
-    module.exit_json(**run(module))
+        "upgrades": {"type": "bool", "default": True},
+    }
+    run_module(run, argument_spec, {})
 
 
 if __name__ == "__main__":

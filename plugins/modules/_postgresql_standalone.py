@@ -84,6 +84,7 @@ from ansible.module_utils.basic import AnsibleModule
 from ..module_utils.errors import OperationError
 from ..module_utils.host.files.content import read_text, replace_file
 from ..module_utils.host.files.privileges import run_as_directory_owner
+from ..module_utils.module_runner import run_module
 from ..module_utils.postgresql.adoption import (
     ACCEPTABLE_PROBLEMS,
     MANAGED_MARKER,
@@ -308,33 +309,26 @@ def apply_server_state(module: AnsibleModule) -> dict[str, Any]:
 
 def main() -> None:
     """Run the module."""
-    module = AnsibleModule(
-        argument_spec={
-            "state": {"type": "str", "choices": list(ACTIONS), "required": True},
-            "version": {"type": "str", "required": True},
-            "name": {"type": "str", "default": "main"},
-            "target": {
-                "type": "dict",
-                "options": {
-                    "version": {"type": "str", "required": True},
-                    "settings": {"type": "dict", "default": {}},
-                    "glibc": {"type": "str", "default": ""},
-                },
+    argument_spec = {
+        "state": {"type": "str", "choices": list(ACTIONS), "required": True},
+        "version": {"type": "str", "required": True},
+        "name": {"type": "str", "default": "main"},
+        "target": {
+            "type": "dict",
+            "options": {
+                "version": {"type": "str", "required": True},
+                "settings": {"type": "dict", "default": {}},
+                "glibc": {"type": "str", "default": ""},
             },
-            "accept": {"type": "list", "elements": "str", "choices": list(ACCEPTABLE_PROBLEMS), "default": []},
-            "followers": {"type": "list", "elements": "str", "default": []},
-            "password": {"type": "str", "no_log": True},
-            "certificate": {"type": "path", "required": True},
         },
-        required_if=[("state", "checked", ["target"]), ("state", "followable", ["followers", "password"])],
-        supports_check_mode=True,
-    )
-    try:
-        module.exit_json(**apply_server_state(module))
-    except OperationError as error:
-        module.fail_json(
-            msg=f"The standalone PostgreSQL server {module.params['version']}/{module.params['name']} cannot be adopted. {error}."
-        )
+        "accept": {"type": "list", "elements": "str", "choices": list(ACCEPTABLE_PROBLEMS), "default": []},
+        "followers": {"type": "list", "elements": "str", "default": []},
+        "password": {"type": "str", "no_log": True},
+        "certificate": {"type": "path", "required": True},
+    }
+    failure = "The standalone PostgreSQL server {params[version]}/{params[name]} cannot be adopted. {error}."
+    required_if = [("state", "checked", ["target"]), ("state", "followable", ["followers", "password"])]
+    run_module(apply_server_state, argument_spec, {OperationError: failure}, required_if=required_if)
 
 
 if __name__ == "__main__":
