@@ -12,13 +12,12 @@ module: _playbook_spec
 short_description: Validate playbook variables and convert them to their declared types
 author: The holdfast.persistence authors (@holdfast)
 description:
-  - Reads the playbook's specification, C(playbooks/specs/NAME.yml), and those of the playbooks it runs.
+  - Reads the playbook's specification, C(playbooks/specs/NAME.yml), and those of the playbooks it runs. Run it once per play.
   - Reports all errors together, before anything is changed. These include invalid option values, role variables of the wrong type, and
     likely typos in C(--extra-vars). An unknown variable is treated as a typo if its name is similar to a known name or has the same prefix.
   - The task fails if C(--tags) does not match any of the playbook's tags, or if the target groups are empty.
   - Accepts user-defined variables, variables prefixed with C(ansible_), and those listed in C(preflight_extra_variables).
   - If the C(help) variable is true, the task prints the playbook's options and then fails intentionally to stop the run.
-  - This action plugin runs on the controller and makes no changes. Run it once per play.
   - Returns the C(options), the targeted hosts (C(used)), those that are C(down), and the C(peers) outside C(--limit) that must run.
 options:
   playbook:

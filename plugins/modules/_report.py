@@ -13,10 +13,6 @@ short_description: Display cluster status or health check findings
 author: The holdfast.persistence authors (@holdfast)
 description:
   - Combines the results from all hosts and prints them as text or JSON.
-    The output is printed directly, so it looks the same with every callback plugin.
-  - With O(view=check), runs the health checks, prints each finding with its remedy, and fails if any finding has severity O(fail_on) or
-    higher.
-  - With O(view=report), runs the health checks and writes the status and findings to a single HTML file.
   - Runs on the controller. Reads C(cluster_plan) and each host's registered variables C(__status) and C(__status_again).
 options:
   view:

@@ -50,8 +50,6 @@ options:
   questions:
     description: JSON containing the C(options) and C(candidates) (servers to try) for each query. Set by the action plugin.
     type: json
-requirements:
-  - The requirements of the info modules for the host's services, such as M(holdfast.persistence.valkey_cluster_info)
 """
 
 EXAMPLES = r"""
