@@ -44,7 +44,6 @@ class EtcdError(Exception):
 
     def __init__(self, endpoint: str, message: str) -> None:
         super().__init__(f"{endpoint}: {message}")
-        self.endpoint = endpoint
         self.message = message
 
 

@@ -25,9 +25,7 @@ class PatroniError(Exception):
 
     def __init__(self, url: str, found: str, remedy: str, status: int | None = None) -> None:
         super().__init__(f"{url}: {found}. {remedy}")
-        self.url = url
         self.problem = found
-        self.remedy = remedy
         self.status = status
 
 

@@ -19,7 +19,7 @@ _NO_BACKUP = 2
 class Backup:
     """One backup in one repository.
 
-    start and stop are Unix times, and the LSNs are byte offsets. The timelines are those of the first and last WAL segment. size is the
+    start and stop are Unix times, and the LSNs are byte offsets. stop_timeline is that of the last WAL segment. size is the
     database size and stored is the size in the repository, both in bytes. annotations are the key-value pairs set at backup time.
     """
 
@@ -30,7 +30,6 @@ class Backup:
     stop: int
     start_lsn: int
     stop_lsn: int
-    start_timeline: int
     stop_timeline: int
     system_identifier: int
     size: int
@@ -109,7 +108,6 @@ def _parse_backup(item: dict, identities: dict[tuple[int, int], int]) -> Backup:
         stop=int(item["timestamp"]["stop"]),
         start_lsn=parse_lsn(lsn["start"]),
         stop_lsn=parse_lsn(lsn["stop"]),
-        start_timeline=parse_timeline(item["archive"]["start"]),
         stop_timeline=parse_timeline(item["archive"]["stop"]),
         system_identifier=identities.get((repository, item["database"]["id"]), 0),
         size=int(item["info"]["size"]),

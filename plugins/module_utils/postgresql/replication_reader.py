@@ -29,7 +29,7 @@ SELECT json_build_object(
   'synchronous_standby_names', current_setting('synchronous_standby_names'),
   'synchronous_commit', (SELECT coalesce(reset_val, setting) FROM pg_settings WHERE name = 'synchronous_commit'),
   'senders', (SELECT coalesce(json_agg(json_build_object(
-      'application_name', application_name, 'client_address', coalesce(host(client_addr), 'local'),
+      'application_name', application_name,
       'state', coalesce(state, ''), 'sync_state', coalesce(sync_state, ''), 'replay_lsn', replay_lsn,
       'replay_lag_seconds', extract(epoch FROM replay_lag)::float8) ORDER BY application_name), '[]')
     FROM pg_stat_replication),
@@ -45,9 +45,7 @@ SELECT json_build_object(
         WHERE name IN ('archive_command', 'archive_library', 'archive_mode') AND sourcefile LIKE '%/postgresql.auto.conf'), ''),
       'backlog', (SELECT count(*) FROM pg_ls_archive_statusdir() WHERE name LIKE '%.ready'))
     FROM pg_stat_archiver),
-  'receiver', (SELECT json_build_object(
-      'status', status, 'timeline', received_tli, 'sender', concat_ws(':', sender_host, sender_port))
-    FROM pg_stat_wal_receiver WHERE pid IS NOT NULL),
+  'receiver', (SELECT json_build_object('timeline', received_tli) FROM pg_stat_wal_receiver WHERE pid IS NOT NULL),
   'xid_ages', (SELECT json_object_agg(datname, age(datfrozenxid)) FROM pg_database),
   'multixact_ages', (SELECT json_object_agg(datname, mxid_age(datminmxid)) FROM pg_database),
   'checksum_failures', (SELECT coalesce(json_object_agg(coalesce(datname, 'shared'), checksum_failures), '{}')

@@ -26,7 +26,6 @@ class WalSender:
     """A row of pg_stat_replication."""
 
     application_name: str
-    client_address: str
     state: str
     sync_state: str
     replay_lsn: int | None
@@ -65,9 +64,7 @@ class ArchiverState:
 class WalReceiver:
     """A pg_stat_wal_receiver row, which exists only while a WAL receiver is running."""
 
-    status: str
     timeline: int | None
-    sender: str
 
 
 @dataclass(frozen=True)
@@ -164,32 +161,18 @@ def _parse_name_list(text: str) -> tuple[str, ...]:
 def parse_server_state(name: str, address: str, row: Mapping[str, Any]) -> ServerState:
     """Build a ServerState from the object that replication_reader.QUERY returns. Raises OperationError."""
     try:
-        return ServerState(
-            name=name,
-            address=address,
-            in_recovery=row["in_recovery"],
-            timeline=row["timeline"],
-            lsn=parse_lsn(row["lsn"]) or 0,
-            received_lsn=parse_lsn(row["received_lsn"]),
-            replay_paused=row["replay_paused"],
-            replay_idle=row["replay_idle"],
-            replay_age_seconds=row["replay_age_seconds"],
-            synchronous_standby_names=row["synchronous_standby_names"],
-            synchronous_commit=row["synchronous_commit"],
-            senders=tuple(_parse_wal_sender(sender) for sender in row["senders"]),
-            slots=tuple(_parse_slot(slot) for slot in row["slots"]),
-            archiver=ArchiverState(**row["archiver"]),
-            receiver=WalReceiver(**row["receiver"]) if row["receiver"] else None,
-            xid_ages=row["xid_ages"],
-            multixact_ages=row["multixact_ages"],
-            checksum_failures=row["checksum_failures"],
-            prepared_seconds=row["prepared_seconds"],
-            pending_restart=tuple(row["pending_restart"]),
-            rewind_lacks=tuple(row["rewind_lacks"]),
-            sessions=tuple(
-                BackendSession(**{**session, "locks": tuple(session["locks"])}) for session in row["sessions"]
-            ),
-        )
+        converted = {
+            "lsn": parse_lsn(row["lsn"]) or 0,
+            "received_lsn": parse_lsn(row["received_lsn"]),
+            "senders": tuple(_parse_wal_sender(sender) for sender in row["senders"]),
+            "slots": tuple(_parse_slot(slot) for slot in row["slots"]),
+            "archiver": ArchiverState(**row["archiver"]),
+            "receiver": WalReceiver(**row["receiver"]) if row["receiver"] else None,
+            "pending_restart": tuple(row["pending_restart"]),
+            "rewind_lacks": tuple(row["rewind_lacks"]),
+            "sessions": tuple(BackendSession(**{**one, "locks": tuple(one["locks"])}) for one in row["sessions"]),
+        }
+        return ServerState(name, address, **{**row, **converted})
     except (KeyError, TypeError) as error:
         raise OperationError(
             f"The state reported by server {name} at {address} has a missing or unexpected field: {error}."

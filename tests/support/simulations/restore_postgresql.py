@@ -254,8 +254,8 @@ class Hosts(Simulation):
         data, lsn = self.find_leader().data, start.segment * SEGMENT_BYTES + 40
         full = next((label for label in reversed(self.backups) if label.endswith("F")), "")
         label = f"{data.time}F" if kind == "full" else f"{full}_{data.time}D"
-        times, numbers = (data.time, data.time), (data.timeline, data.timeline)
-        self.backups[label] = (Backup(label, kind, 1, *times, lsn, lsn + 99, *numbers, SYSTEM, 0, 0, False), data)
+        times = (data.time, data.time)
+        self.backups[label] = (Backup(label, kind, 1, *times, lsn, lsn + 99, data.timeline, SYSTEM, 0, 0, False), data)
 
     def choose_backup(self, state: restore_state.RestoreState, hosts: Sequence[restore_state.MemberFacts]) -> Values:
         if next(host for host in hosts if host.name == state.host).running and self.find_leader():

@@ -25,7 +25,7 @@ from hypothesis import strategies as st
 
 SYSTEM = 7
 LABEL = "20260101-000000F"
-BACKUP = Backup(LABEL, "full", 1, 100, 110, SEGMENT_BYTES + 40, SEGMENT_BYTES + 400, 1, 1, SYSTEM, 0, 0, faulty=False)
+BACKUP = Backup(LABEL, "full", 1, 100, 110, SEGMENT_BYTES + 40, SEGMENT_BYTES + 400, 1, SYSTEM, 0, 0, faulty=False)
 
 
 def wal(timeline, times):

@@ -41,7 +41,7 @@ NAMES = ("node1", "node2", "node3")
 
 def sender(name, **changes):
     """A WAL sender that has nothing left to do."""
-    return replace(WalSender(name, "198.18.7.12", "streaming", "quorum", LSN, 0.0), **changes)
+    return replace(WalSender(name, "streaming", "quorum", LSN, 0.0), **changes)
 
 
 def primary(**changes):
@@ -71,7 +71,7 @@ def replica(name="node2", **changes):
         "timeline": 4,
         "lsn": LSN,
         "received_lsn": LSN,
-        "receiver": WalReceiver("streaming", 4, "198.18.7.11:5432"),
+        "receiver": WalReceiver(timeline=4),
         "replay_age_seconds": 5000.0,
     }
     return ServerState(name, f"{name}:5432", **{**values, **changes})
@@ -123,7 +123,7 @@ SERVERS = {
         [("replica_streaming", "warning", "node3")],
     ),
     "another timeline": (
-        [primary(), replica("node2"), replica("node3", receiver=WalReceiver("streaming", 3, "198.18.7.11:5432"))],
+        [primary(), replica("node2"), replica("node3", receiver=WalReceiver(timeline=3))],
         [("same_timeline", "critical", "node3")],
     ),
     "bytes behind": (
@@ -322,7 +322,7 @@ def test_missing_primary_is_reported():
 
 
 def test_standby_cluster_needs_no_writable_server():
-    leader = primary(synchronous_standby_names="", in_recovery=True, receiver=WalReceiver("streaming", 4, "east:5432"))
+    leader = primary(synchronous_standby_names="", in_recovery=True, receiver=WalReceiver(timeline=4))
     patroni = view(member("node1", role="standby_leader", state="streaming"), *view().cluster.members[1:], mode="off")
     assert check_replication([leader, *HEALTHY[1:]], patroni, ExpectedReplication(NAMES)) == []
 

@@ -14,7 +14,7 @@ DAY = 86_400
 def build_full_backups(*entries):
     """Return one full backup a day for each pair of system identifier and checksum errors."""
     return [
-        Backup(f"{day}F", "full", 1, day * DAY, day * DAY, 0, 0, 1, 1, system, 0, 0, faulty)
+        Backup(f"{day}F", "full", 1, day * DAY, day * DAY, 0, 0, 1, system, 0, 0, faulty)
         for day, (system, faulty) in enumerate(entries)
     ]
 

@@ -42,7 +42,7 @@ PRIMARY = ServerState(
     timeline=1,
     lsn=100,
     synchronous_standby_names='ANY 1 ("node2")',
-    senders=(WalSender("node2", "192.0.2.2", "streaming", "quorum", 100, 0.0),),
+    senders=(WalSender("node2", "streaming", "quorum", 100, 0.0),),
     xid_ages={"postgres": 7},
 )
 REPLICA = ServerState("node2", "192.0.2.2:5432", in_recovery=True, timeline=1, lsn=100, received_lsn=100)
