@@ -26,6 +26,17 @@ def apply_roles(name: str, hosts: Sequence[str], *roles: str, reloads: bool = Tr
     return Step(name, hosts, task_file="_common/tasks/apply_roles.yml", variables=variables)
 
 
+def query_patroni(name: str, hosts: Sequence[str], **arguments: Any) -> Step:
+    """Return the step that gets the `result` of patroni_cluster_info from the first member that responds, or else the `errors`."""
+
+    def list_tasks(host: StepHost) -> Tasks:
+        patroni, module = host.plan["patroni"], "holdfast.persistence.patroni_cluster_info"
+        options = {**patroni["connection"], **arguments}
+        yield Task("_query_members", {"module": module, "options": options, "candidates": {"url": patroni["urls"]}})
+
+    return Step(name, hosts, list_tasks)
+
+
 def build_pool_state_task(host: StepHost, state: str, **arguments: Any) -> Task:
     """Return the task that changes the state of a load balancer's pools."""
     return Task("pgbouncer_pool", {"socket": host.plan["pgbouncer"]["socket"], "state": state, **arguments})

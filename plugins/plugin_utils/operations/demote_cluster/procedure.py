@@ -5,13 +5,14 @@ from __future__ import annotations
 
 from ....module_utils.errors import OperationError
 from ..framework import Context, OperatorMessage, Procedure
-from ..promote_cluster.steps import find_leader, reconcile_logical_slots, suppress_alerts
+from ..promote_cluster.steps import reconcile_logical_slots, suppress_alerts
+from ..shared_steps import query_patroni
 from . import steps
 
 
 def run(context: Context) -> Procedure:
     """Demote the leader. On a standby cluster, only drop the slots that an interrupted run has left behind."""
-    (response,) = (yield find_leader(context.hosts[:1])).values()
+    (response,) = (yield query_patroni("Find the Patroni leader", context.hosts[:1])).values()
     leader, is_standby = response["result"].get("leader"), response["result"].get("standby")
     name, confirmation = context.plan["name"], context.options["confirm_demote"]
     upstream = context.plan["patroni"]["standby_cluster"]

@@ -98,9 +98,7 @@ def _list_skipped_preflight_rules(is_resumed: bool, has_etcd_data: bool) -> list
 
 
 def _save_recovery_record(context: Context, record: Values) -> Step:
-    return steps.save_recovery_record(
-        sorted({*context.list_play_hosts("postgresql"), *context.list_play_hosts("valkey")}), record
-    )
+    return steps.save_recovery_record(sorted(context.list_play_hosts("postgresql", "valkey")), record)
 
 
 def _summarize_recovery(record: Values, has_restored: bool, secrets_dir: str) -> Values:

@@ -5,12 +5,13 @@ from __future__ import annotations
 
 from ....module_utils.errors import OperationError
 from ..framework import Context, OperatorMessage, Procedure
+from ..shared_steps import query_patroni
 from . import steps
 
 
 def run(context: Context) -> Procedure:
     """Promote the standby leader. On a primary cluster, only create the slots that an interrupted run has left out."""
-    (response,) = (yield steps.find_leader(context.hosts[:1])).values()
+    (response,) = (yield query_patroni("Find the Patroni leader", context.hosts[:1])).values()
     leader, is_standby = response["result"].get("leader"), response["result"].get("standby")
     name, confirmation = context.plan["name"], context.options["confirm_promote"]
     if leader not in context.hosts or (is_standby and not context.check_mode and confirmation != name):

@@ -14,14 +14,6 @@ def build_role_change_task(host: StepHost, state: str, **arguments: Any) -> Task
     return Task("_patroni_standby", {**connection, "state": state, "port": port, **arguments})
 
 
-@step("Find the Patroni leader")
-def find_leader(host: StepHost) -> Tasks:
-    """Return the first member's response as `result`, which is empty if no member responds."""
-    patroni, module = host.plan["patroni"], "holdfast.persistence.patroni_cluster_info"
-    arguments = {"module": module, "options": patroni["connection"], "candidates": {"url": patroni["urls"]}}
-    yield Task("_query_members", arguments)
-
-
 @step("Suppress the alerts for the role change")
 def suppress_alerts(_host: StepHost, *services: str) -> Tasks:
     """The alerts stay suppressed until the run ends."""

@@ -6,6 +6,7 @@ PostgreSQL and etcd allow only one password per user, so Patroni logs in to etcd
 
 from __future__ import annotations
 
+from ...model.etcd import ROTATING_USER
 from ..framework import Context, Procedure
 from ..password_rotation import (
     change_secret_files,
@@ -26,7 +27,7 @@ def run(context: Context) -> Procedure:
         return
     if not is_finishing:
         yield change_secret_files("Prepare the new PostgreSQL and etcd passwords", members, "patroni", "begin")
-        yield steps.create_temporary_etcd_user(etcd)
+        yield steps.reconcile_etcd_users("Create a temporary etcd user for Patroni", etcd)
         # A host that comes back online still uses the old passwords.
         if context.groups.get("__left_out"):
             yield warn_of_postponed_rotation(context, "PostgreSQL and etcd")
@@ -34,14 +35,14 @@ def run(context: Context) -> Procedure:
         if not context.check_mode:
             yield apply_roles("Switch Patroni to the temporary etcd user", members, "patroni/configure")
         yield change_secret_files("Activate the new passwords on the controller", members, "patroni", "switch")
-        yield steps.change_etcd_passwords(etcd)
+        yield steps.reconcile_etcd_users("Change the etcd user passwords", etcd)
         yield from _change_postgresql_passwords(members, context.list_play_hosts("balancer"))
         yield update_backup_credentials(context)
     if not context.check_mode:
         yield steps.verify_replication(members[:1])
     if is_finishing:
         yield change_secret_files("Delete the old passwords", members, "patroni", "finish")
-    yield steps.remove_temporary_etcd_user(etcd)
+    yield steps.reconcile_etcd_users("Remove the temporary etcd user", etcd, absent_users=[ROTATING_USER])
 
 
 def _change_postgresql_passwords(members: list[str], balancers: list[str]) -> Procedure:

@@ -3,36 +3,21 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Any
 
-from ...model.etcd import ROTATING_USER
-from ..framework import StepHost, Task, Tasks, step
+from ..framework import Step, StepHost, Task, Tasks, step
 
 
-def _build_etcd_users_task(host: StepHost, **overrides: Any) -> Task:
-    """Return the task that gives etcd the users and passwords that follow from the files in the secrets directory."""
-    etcd = host.plan["etcd"]
-    return Task(
-        "etcd_auth", {**etcd["connection"], **etcd["access"], "wait_timeout": etcd["restart_timeout"], **overrides}
-    )
+def reconcile_etcd_users(name: str, hosts: Sequence[str], **overrides: Any) -> Step:
+    """Return the step that gives etcd the users and passwords that follow from the files in the secrets directory."""
 
+    def list_tasks(host: StepHost) -> Tasks:
+        etcd = host.plan["etcd"]
+        arguments = {**etcd["connection"], **etcd["access"], "wait_timeout": etcd["restart_timeout"]}
+        yield Task("etcd_auth", arguments | overrides)
 
-@step("Create a temporary etcd user for Patroni")
-def create_temporary_etcd_user(host: StepHost) -> Tasks:
-    """The user has the new password."""
-    yield _build_etcd_users_task(host)
-
-
-@step("Change the etcd user passwords")
-def change_etcd_passwords(host: StepHost) -> Tasks:
-    """The temporary user remains."""
-    yield _build_etcd_users_task(host)
-
-
-@step("Remove the temporary etcd user")
-def remove_temporary_etcd_user(host: StepHost) -> Tasks:
-    """Patroni no longer logs in with it."""
-    yield _build_etcd_users_task(host, absent_users=[ROTATING_USER])
+    return Step(name, hosts, list_tasks)
 
 
 @step("Suppress the alerts of the route probes until monitoring has the new password")

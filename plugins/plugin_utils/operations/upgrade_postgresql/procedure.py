@@ -13,6 +13,7 @@ from ....module_utils.errors import OperationError
 from ....module_utils.postgresql_upgrade import stages
 from .. import primary_restart
 from ..framework import Context, OperatorMessage, Procedure, Stage, StepError, Values, VariableQuery, join_sentences
+from ..shared_steps import query_patroni
 from . import preconditions, steps
 from .state import ObservedUpgrade, UpgradeProgress
 from .steps import COPY_MODULE, run_upgrade_module
@@ -58,7 +59,7 @@ def run(context: Context) -> Procedure:
 
 
 def _find_primary(upgrade: ObservedUpgrade) -> Procedure:
-    (answer,) = (yield steps.query_patroni("Find the primary", upgrade.members[:1])).values()
+    (answer,) = (yield query_patroni("Find the primary", upgrade.members[:1])).values()
     return replace(upgrade, patroni=answer["result"])
 
 
@@ -146,7 +147,7 @@ def _plan_upgrade(context: Context, upgrade: ObservedUpgrade) -> Procedure:
     name = "Resume pools paused by an interrupted run"
     yield steps.change_pool_state(name, upgrade.balancers, "resumed", keep_manual_pause=True)
     expect = {"members": members, "maximum_lag": upgrade.options["upgrade_maximum_lag"]}
-    (health,) = (yield steps.query_patroni("Check replication health", members[:1], expect=expect)).values()
+    (health,) = (yield query_patroni("Check replication health", members[:1], expect=expect)).values()
     problems = preconditions.list_host_problems((yield steps.preview_pool_pause(upgrade.balancers)), "errors")
     problems += [] if health["answered_by"] else health["errors"]
 

@@ -69,17 +69,6 @@ def inspect_progress(name: str, hosts: Sequence[str], *, defers_errors: bool = F
     return Step(name, hosts, lambda _host: [Task(UPGRADE_MODULE, {"step": "inspect"})], defers_errors)
 
 
-def query_patroni(name: str, hosts: Sequence[str], **arguments: Any) -> Step:
-    """Return the step that gets the `result` of patroni_cluster_info from the first member that responds, or else the `errors`."""
-
-    def list_tasks(host: StepHost) -> Tasks:
-        patroni, module = host.plan["patroni"], "holdfast.persistence.patroni_cluster_info"
-        options = {**patroni["connection"], **arguments}
-        yield Task("_query_members", {"module": module, "options": options, "candidates": {"url": patroni["urls"]}})
-
-    return Step(name, hosts, list_tasks)
-
-
 def change_pool_state(name: str, hosts: Sequence[str], state: str, **arguments: Any) -> Step:
     """Return the step that runs pgbouncer_pool."""
     return Step(name, hosts, lambda host: [build_pool_state_task(host, state, **arguments)])
