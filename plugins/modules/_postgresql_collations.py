@@ -56,9 +56,8 @@ def rebuild_indexes(module: AnsibleModule, session: AdminSession, database: str)
         return
     stale = session.query(queries.STALE_COLLATIONS)[0]["stale"]
     statements = [f"ALTER COLLATION {name} REFRESH VERSION" for name in stale["collations"]]
-    statements += (
-        [f"ALTER DATABASE {quote_identifier(database)} REFRESH COLLATION VERSION"] if stale["database"] else []
-    )
+    if stale["database"]:
+        statements.append(f"ALTER DATABASE {quote_identifier(database)} REFRESH COLLATION VERSION")
     if statements:
         session.apply_changes([SqlChange(f"record the collation versions of {database}", "; ".join(statements))])
 

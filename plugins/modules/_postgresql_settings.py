@@ -111,11 +111,9 @@ def main() -> None:
     )
     params = module.params
     settings = read_setting_definitions(params)
-    found = (
-        list(validate_parameters(params["parameters"], settings, params["extension_prefixes"]))
-        if settings is not None
-        else []
-    )
+    found: list[str] = []
+    if settings is not None:
+        found += validate_parameters(params["parameters"], settings, params["extension_prefixes"])
     if params["library_dir"]:
         found += find_startup_blockers(params["parameters"], params["library_dir"])
     if settings is not None:

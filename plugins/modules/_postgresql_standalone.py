@@ -179,14 +179,12 @@ class StandaloneServer:
         self._run_command([systemctl, verb, f"postgresql@{self._version}-{self._name}.service"])
 
 
-def write_as_postgres(path: str, text: str, mode: int) -> bool:
-    """Write a file owned by postgres and return whether it changed."""
-    if read_text(path) == text:
-        return False
-    user = pwd.getpwnam(USER)
-    with run_as_directory_owner(os.path.dirname(path)):
-        replace_file(path, text, mode=mode, uid=user.pw_uid, gid=user.pw_gid)
-    return True
+def write_as_postgres(path: str, text: str, mode: int) -> None:
+    """Write a file owned by postgres, unless it already has this content."""
+    if read_text(path) != text:
+        user = pwd.getpwnam(USER)
+        with run_as_directory_owner(os.path.dirname(path)):
+            replace_file(path, text, mode=mode, uid=user.pw_uid, gid=user.pw_gid)
 
 
 def inspect_server(standalone: StandaloneServer) -> tuple[StandaloneServerState, dict[str, str]]:

@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 import base64
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 
 ROOT = "root"
@@ -102,7 +102,7 @@ def plan_auth_changes(
     Enabling authentication comes last. So does changing the root password, which invalidates the current token.
     """
     requested = [DesiredUser(ROOT, root_password), *users]
-    steps = []
+    steps: list[AuthRequest] = []
     for user in requested:
         steps += _plan_role_changes(user, state)
         steps += _plan_user_changes(user, state)
@@ -118,44 +118,38 @@ def plan_auth_changes(
     return steps
 
 
-def _plan_role_changes(user: DesiredUser, state: AuthState) -> list[AuthRequest]:
-    steps = []
+def _plan_role_changes(user: DesiredUser, state: AuthState) -> Iterator[AuthRequest]:
     if user.name not in state.roles:
-        steps.append(AuthRequest(f"add role {user.name}", "/v3/auth/role/add", {"name": user.name}))
+        yield AuthRequest(f"add role {user.name}", "/v3/auth/role/add", {"name": user.name})
     if user.name == ROOT:
         # root has full access regardless of its role's permissions.
-        return steps
+        return
     found = set(state.roles.get(user.name, ()))
     for permission in sorted(found - set(user.permissions)):
         body = {"role": user.name, "key": permission.key, "range_end": permission.range_end}
-        steps.append(
-            AuthRequest(f"revoke {_format_permission(permission)} from role {user.name}", "/v3/auth/role/revoke", body)
+        yield AuthRequest(
+            f"revoke {_format_permission(permission)} from role {user.name}", "/v3/auth/role/revoke", body
         )
     for permission in sorted(set(user.permissions) - found):
         rights = {"permType": permission.kind, "key": permission.key, "range_end": permission.range_end}
         grant = {"name": user.name, "perm": rights}
-        steps.append(
-            AuthRequest(f"grant {_format_permission(permission)} to role {user.name}", "/v3/auth/role/grant", grant)
-        )
-    return steps
+        yield AuthRequest(f"grant {_format_permission(permission)} to role {user.name}", "/v3/auth/role/grant", grant)
 
 
-def _plan_user_changes(user: DesiredUser, state: AuthState) -> list[AuthRequest]:
-    steps = []
+def _plan_user_changes(user: DesiredUser, state: AuthState) -> Iterator[AuthRequest]:
     credentials: dict[str, object] = {"name": user.name, "password": user.password}
     if user.name not in state.users:
-        steps.append(AuthRequest(f"add user {user.name}", "/v3/auth/user/add", credentials))
+        yield AuthRequest(f"add user {user.name}", "/v3/auth/user/add", credentials)
     elif user.name not in state.users_with_valid_password:
-        steps.append(AuthRequest(f"change the password of user {user.name}", CHANGE_PASSWORD, credentials))
+        yield AuthRequest(f"change the password of user {user.name}", CHANGE_PASSWORD, credentials)
     roles = state.users.get(user.name, ())
     if user.name not in roles:
         body = {"user": user.name, "role": user.name}
-        steps.append(AuthRequest(f"grant role {user.name} to user {user.name}", "/v3/auth/user/grant", body))
+        yield AuthRequest(f"grant role {user.name} to user {user.name}", "/v3/auth/user/grant", body)
     for role in roles:
         if role != user.name:
             body = {"name": user.name, "role": role}
-            steps.append(AuthRequest(f"revoke role {role} from user {user.name}", "/v3/auth/user/revoke", body))
-    return steps
+            yield AuthRequest(f"revoke role {role} from user {user.name}", "/v3/auth/user/revoke", body)
 
 
 def _format_permission(permission: Permission) -> str:

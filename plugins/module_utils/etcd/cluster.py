@@ -252,9 +252,7 @@ def _check_alarms(cluster: EtcdCluster) -> Iterable[Finding]:
 
 def _check_lag_and_versions(cluster: EtcdCluster) -> Iterable[Finding]:
     alive = [(member, member.status) for member in cluster.members if member.status is not None]
-    if not alive:
-        return
-    first = max(status.applied_index for _member, status in alive)
+    first = max((status.applied_index for _member, status in alive), default=0)
     for member, status in alive:
         behind = first - status.applied_index
         if behind > MAX_LAG_ENTRIES:

@@ -91,12 +91,8 @@ class TargetCluster:
 
 def parse_pg_lsclusters(text: str) -> tuple[DebianCluster, ...]:
     """Return the clusters that `pg_lsclusters --no-header` lists."""
-    found = []
-    for line in text.splitlines():
-        words = line.split()
-        if len(words) >= 6:
-            found.append(DebianCluster(words[0], words[1], int(words[2]), words[3], words[5]))
-    return tuple(found)
+    rows = (words for words in map(str.split, text.splitlines()) if len(words) >= 6)
+    return tuple(DebianCluster(words[0], words[1], int(words[2]), words[3], words[5]) for words in rows)
 
 
 def find_adoption_problems(

@@ -46,11 +46,8 @@ def move_wal_directory(data: str, new: str, wal_dir: str) -> None:
 
 def repair_interrupted_move(data: str) -> None:
     """Update pg_wal if move_wal_directory was interrupted after it had renamed the directory. Raises OperationError, OSError."""
-    if (
-        read_link_target(data)
-        and not os.path.exists(read_link_target(data))
-        and os.path.isdir(read_link_target(data, "pg_wal.new"))
-    ):
+    wal = read_link_target(data)
+    if wal and not os.path.exists(wal) and os.path.isdir(read_link_target(data, "pg_wal.new")):
         _activate_new_wal_symlink(data)
 
 

@@ -16,8 +16,7 @@ from ..host.files.content import read_text, replace_file
 from ..host.files.privileges import run_as_directory_owner
 from ..host.polling import Deadline, poll
 from ..patroni import ha_loop
-from ..patroni.agent import connect_to_etcd_keyspace
-from ..patroni.rest import PatroniClient, get_api_credentials
+from ..patroni.agent import connect_to_etcd_keyspace, create_patroni_client
 from ..postgresql import wal_directory
 from . import patroni_handover, stages
 from .host import UpgradeHost
@@ -92,9 +91,7 @@ def wait_for_replica(host: UpgradeHost, replica: str, seconds: float) -> None:
     if replica == "none":
         return
     config, synchronous = yaml_load(read_text(host.paths.patroni_config)), replica == "synchronous"
-    rest = config["restapi"]
-    url = f"https://{rest['connect_address']}"
-    patroni = PatroniClient(url, rest["cafile"], rest["certfile"], ETCD_SECONDS, login=get_api_credentials(config))
+    patroni = create_patroni_client(config, ETCD_SECONDS)
     call = ha_loop.build_noop_patch(patroni.get("/config"))
     states = "'sync', 'quorum'" if synchronous else "'async', 'potential', 'sync', 'quorum'"
     query = f"SELECT count(*) > 0 FROM pg_stat_replication WHERE state = 'streaming' AND sync_state IN ({states})"

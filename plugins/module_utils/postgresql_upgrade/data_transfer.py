@@ -86,7 +86,10 @@ def build_replica_directory(archive: str, old: str, new: str) -> None:
         gzip.open(stream) as decompressed,
         tarfile.open(fileobj=decompressed) as tar,
     ):
-        description = json.load(_read_next_tar_member(tar, MANIFEST))
+        head = tar.next()
+        if head is None or head.name != MANIFEST:
+            raise OperationError("The archive from the primary is corrupt", "Rerun the playbook")
+        description = json.load(_open_tar_member(tar, head))
         shared = {path: DataFile(name, 0, size) for path, (name, size) in description["shared"].items()}
         names = plan_replica_hard_links(
             shared, frozenset(description["own"]), {file.path: file.size for file in list_data_files(old)}
@@ -113,13 +116,6 @@ def _create_private_file(archive: str) -> IO[bytes]:
 
 def _open_owner_only_file(path: str, flags: int) -> int:
     return os.open(path, flags, 0o600)
-
-
-def _read_next_tar_member(tar: tarfile.TarFile, name: str) -> IO[bytes]:
-    member = tar.next()
-    if member is None or member.name != name:
-        raise OperationError("The archive from the primary is corrupt", "Rerun the playbook")
-    return _open_tar_member(tar, member)
 
 
 def _open_tar_member(tar: tarfile.TarFile, member: tarfile.TarInfo) -> IO[bytes]:

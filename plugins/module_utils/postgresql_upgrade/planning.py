@@ -49,8 +49,9 @@ def plan_upgrade(old: PostgresServer, new: PostgresServer, accepted: Collection[
     with create_temporary_directory(f"{old.data_dir}.trial") as work:
         trial = TrialCluster(old, new, work)
         problems = list(
-            prerequisites.find_in_place_blockers(trial.old_facts, trial.new_facts, new.version, trial.libraries)
+            prerequisites.find_common_blockers(trial.old_facts, trial.new_facts, new.version, trial.libraries)
         )
+        problems += prerequisites.find_slot_blockers(trial.old_facts["slots"], int(trial.old_facts["version"]))
         databases = old.query(queries.DATABASES)
         for database in databases:
             versions = old.query(queries.EXTENSION_VERSIONS, database)

@@ -28,8 +28,7 @@ def rebuild_collated_indexes(server: PostgresServer, indexes: Sequence[Mapping[s
         )
 
     with ThreadPoolExecutor(max_workers=max(1, jobs)) as workers:
-        for _done in workers.map(reindex, indexes):
-            pass
+        list(workers.map(reindex, indexes))
     for database in server.query(queries.DATABASES):
         stale = server.query(queries.STALE_COLLATIONS, database)
         if stale["database"]:

@@ -32,14 +32,6 @@ class CollationChange:
     bytes: int
 
 
-def find_in_place_blockers(
-    old: Mapping[str, Any], new: Mapping[str, Any], version: int, directory: str
-) -> Iterator[tuple[str, str]]:
-    """Yield the blockers for an in-place upgrade, including slot problems. See find_common_blockers() for the arguments and result."""
-    yield from find_common_blockers(old, new, version, directory)
-    yield from _find_slot_blockers(old["slots"], int(old["version"]))
-
-
 def list_unaccepted_problems(found: Iterable[tuple[str, str]], accepted: Collection[str]) -> tuple[str, ...]:
     """Return the problems that the operator has not accepted."""
     return tuple(text for word, text in found if word not in accepted or not word)
@@ -98,7 +90,8 @@ def _find_database_blockers(databases: Sequence[Mapping[str, Any]]) -> Iterator[
         yield "", f"the databases {', '.join(broken)} were only partially dropped. Run DROP DATABASE to remove them"
 
 
-def _find_slot_blockers(slots: Sequence[Mapping[str, Any]], version: int) -> Iterator[tuple[str, str]]:
+def find_slot_blockers(slots: Sequence[Mapping[str, Any]], version: int) -> Iterator[tuple[str, str]]:
+    """Yield the logical slots that block an in-place upgrade from this major version."""
     names = [slot["name"] for slot in slots]
     if names and version < FIRST_VERSION_MIGRATING_SLOTS:
         yield (
@@ -199,12 +192,8 @@ def parse_restore_errors(errors: str) -> list[str]:
 
 def parse_pg_upgrade_errors(output: str) -> str:
     """Extract the errors from pg_upgrade output, omitting passed checks and server messages."""
-    kept = []
-    for line in output.splitlines():
-        text = line.strip()
-        if not text or text.endswith(" ok") or set(text) == {"-"} or text.startswith(_IGNORED_PREFIXES):
-            continue
-        kept.append(text)
+    lines = (line for line in map(str.strip, output.splitlines()) if line and set(line) != {"-"})
+    kept = (line for line in lines if not line.endswith(" ok") and not line.startswith(_IGNORED_PREFIXES))
     return " ".join(kept)[:1500]
 
 

@@ -84,11 +84,7 @@ def add_unreachable_route(address: str) -> Iterator[None]:
     try:
         run_ip_command(family, "route", "replace", *route)
     except OSError as error:
-        print(
-            f"cannot mark {address} as unreachable, so the election will be delayed: {error}",
-            file=sys.stderr,
-            flush=True,
-        )
+        print(f"cannot mark {address} as unreachable, so the election will be delayed: {error}", file=sys.stderr)
         yield
         return
     try:
@@ -193,11 +189,7 @@ class FencingAgent:
         answered = status == 0 and is_host_reachable(self._address, self._settings["ports"], 2 * PROBE_SECONDS)
         after = retry_transient_errors(lambda: self._read_leader(keys), REVOKE_SECONDS)
         if reason := fencing.find_lock_release_blocker(status, answered, leader, after):
-            print(
-                f"not releasing the leader lock held by {leader.name}: {reason}. {output}".strip(),
-                file=sys.stderr,
-                flush=True,
-            )
+            print(f"not releasing the leader lock held by {leader.name}: {reason}. {output}".strip(), file=sys.stderr)
             return
         with add_unreachable_route(self._address):
             # The fenced host may have been the etcd leader, so retry until a new one is elected.

@@ -23,7 +23,7 @@ import yaml
 from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.client import EtcdError
 from ansible_collections.holdfast.persistence.plugins.module_utils.host.polling import Deadline, wait_until
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni import agent, outdated_data, wal
-from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.rest import PatroniClient, PatroniError
+from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.rest import PatroniError
 
 SETTINGS = "/etc/holdfast/patroni-start-check.json"
 REQUEST_SECONDS = 2.0
@@ -81,11 +81,7 @@ class DataDirectory:
 def query_patroni_member(config: Mapping[str, Any], url: str) -> dict[str, Any]:
     """Return a member's response to GET /patroni, or an empty dict if it does not respond."""
     with contextlib.suppress(PatroniError):
-        return dict(
-            PatroniClient(
-                url, config["restapi"]["cafile"], config["restapi"]["certfile"], REQUEST_SECONDS
-            ).get_allowing_503()
-        )
+        return dict(agent.create_patroni_client(config, REQUEST_SECONDS, url).get_allowing_503())
     return {}
 
 

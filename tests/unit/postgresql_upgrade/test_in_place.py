@@ -40,7 +40,9 @@ SLOT = {"name": "feed", "active": True, "lost": False}
 
 def find_problems(**changes: Any) -> list[tuple[str, str]]:
     """Return what prevents the upgrade of a server that differs from a good one."""
-    return list(prerequisites.find_in_place_blockers({**OLD, **changes}, NEW, 18, "/usr/lib/postgresql/18/lib"))
+    old = {**OLD, **changes}
+    common = prerequisites.find_common_blockers(old, NEW, 18, "/usr/lib/postgresql/18/lib")
+    return [*common, *prerequisites.find_slot_blockers(old["slots"], int(old["version"]))]
 
 
 def test_a_good_server_has_no_problems() -> None:

@@ -46,11 +46,8 @@ class InitialSync:
         databases = self._old.query(common_queries.DATABASES)
         for database in set(self._new.query(common_queries.DATABASES, "template1")) - set(databases):
             _drop_database(self._new, database)
-        self._host.save_state(
-            schemas={
-                name: found for name, found in self._get_progress_by_database("schemas").items() if name in databases
-            }
-        )
+        schemas = self._host.state.get("schemas", {})
+        self._host.save_state(schemas={name: found for name, found in schemas.items() if name in databases})
         # The other databases are created over a connection to template1.
         for database in sorted(databases, key=lambda name: name != "template1"):
             self._start_database_copy(database)
@@ -64,11 +61,8 @@ class InitialSync:
             return True
         return False
 
-    def _get_progress_by_database(self, name: str) -> dict[str, Any]:
-        return self._host.state.get(name, {})
-
     def _get_progress_of_other_databases(self, name: str, database: str) -> dict[str, Any]:
-        return {known: found for known, found in self._get_progress_by_database(name).items() if known != database}
+        return {known: found for known, found in self._host.state.get(name, {}).items() if known != database}
 
     def _start_database_copy(self, database: str) -> None:
         """Create a database and its tables, and start the initial sync."""
@@ -76,7 +70,7 @@ class InitialSync:
         contents = self._old.query(queries.CONTENTS, database)
         tables = restrictions.list_replicated_tables(contents)
         slot = f"{stages.COPY_NAME}_{contents['number']}"
-        if self._get_progress_by_database("schemas").get(database) == found and self._is_replicating(
+        if self._host.state.get("schemas", {}).get(database) == found and self._is_replicating(
             database, slot if tables else ""
         ):
             return
@@ -153,7 +147,7 @@ class InitialSync:
 
     def _build_indexes(self, database: str) -> None:
         """Restore the remaining schema objects after the initial sync, except those deferred until cutover."""
-        if self._get_progress_by_database("indexed").get(database):
+        if self._host.state.get("indexed", {}).get(database):
             return
         contents = self._old.query(queries.CONTENTS, database)
         with self._host.open_temp_directory() as work, ProgressFile(f"Building indexes in {database}"):
@@ -163,7 +157,7 @@ class InitialSync:
             schema.restore_toc_entries(
                 [*order.later, *([] if restrictions.list_replicated_tables(contents) else order.last)], self._jobs
             )
-        self._host.save_state(indexed={**self._get_progress_by_database("indexed"), database: True})
+        self._host.save_state(indexed={**self._host.state.get("indexed", {}), database: True})
 
     def _refresh_views(self, database: str) -> None:
         """Refresh the materialized views that are populated on the old server, retrying those that depend on others."""

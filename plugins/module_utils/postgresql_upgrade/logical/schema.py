@@ -93,11 +93,9 @@ class SchemaDump:
 
     def render_sql(self, lines: Sequence[str]) -> str:
         """Return the SQL for the given entries. Raises OperationError."""
-        return (
-            self._new.run_as_server_user("pg_restore", self._write_toc_list_file(lines), "--file=-", self._file)
-            if lines
-            else ""
-        )
+        if not lines:
+            return ""
+        return self._new.run_as_server_user("pg_restore", self._write_toc_list_file(lines), "--file=-", self._file)
 
     def _write_toc_list_file(self, lines: Sequence[str]) -> str:
         path = os.path.join(self._work, "list")

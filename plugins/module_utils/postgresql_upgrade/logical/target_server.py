@@ -59,17 +59,13 @@ class TargetServer:
         with run_as_directory_owner(self.server.data_dir):
             return prerequisites.parse_restore_errors(read_text(self.log_path))
 
-    @property
-    def settings(self) -> dict[str, str]:
-        """The server's settings."""
-        return settings.build_server_settings(self.host.state, self.member, self.server.version)
-
     def ensure_running(self) -> bool:
         """Start the server if necessary and return whether it was already running. Raises OperationError."""
         if self.server.is_running():
             return True
         wal_directory.repair_interrupted_move(self.server.data_dir)
-        self.host.start_detached_server(self.server, self.settings, self.log_path)
+        options = settings.build_server_settings(self.host.state, self.member, self.server.version)
+        self.host.start_detached_server(self.server, options, self.log_path)
         return False
 
     def create_unless_reusable(self, plan: Mapping[str, Any], source: TargetPrimary | None) -> bool:
