@@ -357,7 +357,7 @@ def test_patroni_and_postgresql(host: Host, postgresql: Callable[..., psycopg.Co
     assert "Removing" not in (host.root / "patroni.log").read_text()
     postgresql(user="replicator", password=given["cluster_postgresql_replication_password"]).close()
     recovered = recovery.extract_secrets(
-        {recovery.PATRONI: host.files["config.yml"], recovery.PGBOUNCER: host.files["userlist.txt"]}
+        {"/etc/patroni/config.yml": host.files["config.yml"], "/etc/pgbouncer/userlist.txt": host.files["userlist.txt"]}
     )
     assert recovered == {name: given[f"cluster_{name}_password"] for name in recovered}
 
@@ -416,7 +416,7 @@ def test_pgbackrest(host: Host, postgresql: Callable[..., psycopg.Connection[Any
     # The server authorizes the common name in a client's certificate.
     (common_name,) = re.findall(r"tls-server-auth=(.*)=", host.files["pgbackrest.conf"])
     assert len(common_name) <= 64
-    recovered = recovery.extract_secrets({recovery.PGBACKREST: host.files["pgbackrest.conf"]})
+    recovered = recovery.extract_secrets({"/etc/pgbackrest.conf": host.files["pgbackrest.conf"]})
     assert recovered[f"pgbackrest_{repository['name']}"] == repository["passphrase"]
 
 
@@ -458,7 +458,7 @@ def test_valkey_and_sentinel(host: Host) -> None:
         "valkey_replication": password
     }
     users = [user["name"] for user in plan["acl"]]
-    assert len(recovery.extract_secrets({recovery.VALKEY_USERS: host.files["users.acl"]}, users)) == len(users)
+    assert len(recovery.extract_secrets({"/etc/valkey/users.acl": host.files["users.acl"]}, users)) == len(users)
     for user in plan["acl"]:
         for one in user["passwords"]:
             log_in(port, user["name"], one)
