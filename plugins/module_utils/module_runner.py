@@ -23,6 +23,6 @@ def run_module(
     module = AnsibleModule(argument_spec=argument_spec, supports_check_mode=True, **constraints)
     try:
         module.exit_json(**run(module))
-    except tuple(failures) as error:
+    except tuple(failures) as error:  # pylint: disable=catching-non-exception
         message = next(text for kind, text in failures.items() if isinstance(error, kind))
         module.fail_json(msg=message.format(error=error, params=module.params))

@@ -107,7 +107,8 @@ from ..module_utils.host.process import run_to_completion
 from ..module_utils.host.tls.ca import compute_fingerprints
 
 _MIB = 1024 * 1024
-ETC, DATA_ROOT = "/etc", "/var/lib"
+ETC = "/etc"
+DATA_ROOT = "/var/lib"
 HANDSHAKE_SECONDS = 3
 PARALLEL_HANDSHAKES = 64
 

@@ -22,7 +22,7 @@ from .server import PostgresServer
 # A step from an interrupted run keeps the lock until its command exits.
 LOCK_SECONDS = 60
 # Each function receives the host and the module's options, and returns any additional result fields.
-Steps = Mapping[str, Callable[[UpgradeHost, Mapping[str, Any]], Mapping[str, Any] | None]]
+Steps = Mapping[str, Callable[[UpgradeHost, Mapping[str, Any]], "Mapping[str, Any] | None"]]
 Planner = Callable[[PostgresServer, PostgresServer, Collection[str], int], Any]
 
 

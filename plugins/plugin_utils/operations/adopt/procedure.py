@@ -55,7 +55,7 @@ def _cut_over(context: Context, server: str) -> Procedure:
         raise OperationError(
             f"The cutover to the new cluster failed: {error.errors[cluster['leader']].removesuffix('.')}",
             "It may have been promoted, so the standalone server stays down. Rerun the playbook",
-        ) from error
+        ) from None
     if "problem" in promotion:
         yield steps.restart_server([server], context.plan)
         raise OperationError(
