@@ -45,7 +45,7 @@
     __action: restart
   when: lookup('holdfast.persistence._stage_variables', 'upgrade_postgresql').checks_preconditions | default(false)
 
-- name: Upgrade the cluster or roll it back
+- name: Upgrade or roll back the cluster
   hosts: postgresql:balancer
   gather_facts: false
   strategy: ansible.builtin.linear

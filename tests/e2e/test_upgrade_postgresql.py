@@ -46,7 +46,7 @@ def rehearse_and_upgrade(lab: Lab) -> None:
 
 def upgrade_with_interruptions(lab: Lab) -> None:
     """Kill the playbook repeatedly. Clients receive errors while no server runs, but lose no write."""
-    generator, play = create_seeded_random(), "Upgrade the cluster or roll it back"
+    generator, play = create_seeded_random(), "Upgrade or roll back the cluster"
     with Ledger.pooled(lab, prepared=True, pause=0.1) as ledger:
         # The delay grows, so that the first kill occurs while PostgreSQL is stopped and later ones after it has restarted.
         for kill in range(KILLS):

@@ -189,7 +189,6 @@ def test_playbook_changes_nothing_in_check_mode() -> None:
     root = Path(__file__).resolve().parents[3]
     plays = yaml.safe_load((root / "playbooks/akka_azure_migrate.yml").read_text(encoding="utf-8"))
     asking = {
-        "Check that the journal database is specified",
         "Query the existing journal in PostgreSQL",
         "Read new events and snapshots from Azure",
         "Show a summary of the Azure data",
