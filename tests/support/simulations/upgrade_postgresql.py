@@ -97,7 +97,7 @@ class SimulatedTasks(Simulation):
         cluster = self.cluster
         if arguments["module"].endswith("pgbouncer_pool"):
             assert self._is_dry_run()
-            return {"errors": []}
+            return {"errors": ["The pools are already paused"] if host in cluster.paused_pools else []}
         stopped = [name for name in HOSTS if not cluster.member(name)]
         if not cluster.patroni or (stopped and "expect" in arguments["options"]):
             return {"answered_by": "", "result": {}, "errors": [f"{', '.join(stopped)} is not running"]}

@@ -310,3 +310,10 @@ def test_check_mode_changes_nothing(method: str, step: str) -> None:
             hosts.run(check_mode=True, upgrade_action=action, upgrade_method=requested)
         assert hosts.changes == []
     assert "Restore the latest backup and run a test upgrade" not in list_step_names(hosts)
+
+
+def test_rerun_resumes_pools_that_an_interrupted_run_left_paused() -> None:
+    hosts = Hosts()
+    hosts.cluster.paused_pools.update(HOSTS)
+    hosts.run(upgrade_method="logical")
+    hosts.assert_complete()
