@@ -23,7 +23,7 @@
         msg: "{{ cluster_plan.secrets_dir }} is the source cluster's secrets directory. Set a different cluster_secrets_dir. No host was changed."
       run_once: true
       when: >-
-        __options.clone_source.passphrase | default(none)
+        lookup('holdfast.persistence._secret_value', __options.clone_source).passphrase | default(none)
         in query('ansible.builtin.file', *(cluster_plan.secrets_dir | expanduser ~ '/pgbackrest_*') | fileglob)
 
 - name: Validate the inventory
