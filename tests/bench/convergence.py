@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How long an installation, site.yml, status.yml and switchover.yml take, compared with an earlier commit.
+"""How long an installation, site.yml, status.yml and switchover.yml take, compared with earlier commits.
 
-    tests/bench/convergence.py [--runs 3] [--commit COMMIT] [--hosts 4] [--many-users]
+    tests/bench/convergence.py [--runs 3] [--commit COMMIT ...] [--hosts 4] [--many-users]
 
 The trees take turns, each with a new lab that has the machine to itself. Additional hosts run Valkey; with them, only the installation
 and a run without changes are measured. Run `make lab lab-down` once beforehand to cache the packages. Each lab starts with
@@ -22,7 +22,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from labs import Checkout, RunCost, check_out_both, describe_machine, format_median, measure_playbook
+from labs import Checkout, RunCost, check_out_trees, describe_machine, format_median, measure_playbook
 from scaling import OWN_HOSTS, build_extra_inventory
 
 # Release 0.3.
@@ -85,12 +85,12 @@ def main() -> None:
     """Measure and print the table."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--runs", type=int, default=3)
-    parser.add_argument("--commit", default=RELEASE)
+    parser.add_argument("--commit", nargs="+", default=[RELEASE], help="ratios refer to the first")
     parser.add_argument("--hosts", type=int, default=OWN_HOSTS)
     parser.add_argument("--many-users", action="store_true", help="also compare 300 users with one")
     options = parser.parse_args()
     costs: dict[tuple[str, str], list[RunCost]] = defaultdict(list)
-    with check_out_both(options.commit, "converge") as trees, tempfile.TemporaryDirectory() as directory:
+    with check_out_trees("converge", *options.commit) as trees, tempfile.TemporaryDirectory() as directory:
         source = Path(directory, "hosts.json")
         source.write_text(build_extra_inventory(options.hosts), encoding="utf-8")
         turns = [replace(tree, more=(source,)) for tree in trees] * options.runs
@@ -104,7 +104,7 @@ def main() -> None:
     print(f"Medians from {options.runs} labs of {options.hosts} hosts for each tree. {describe_machine()}.\n")
     print("| run | tree | seconds | ratio | controller CPU seconds | ratio |\n|---|---|---|---|---|---|")
     for (case, name), found in costs.items():
-        base = costs.get((case, options.commit)) or costs[ONE_OF_EACH, name]
+        base = costs.get((case, options.commit[0])) or costs[ONE_OF_EACH, name]
         cells = []
         for field in ("seconds", "processor"):
             own, other = ([getattr(cost, field) for cost in listed] for listed in (found, base))

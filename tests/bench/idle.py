@@ -16,7 +16,7 @@ import subprocess
 import time
 from collections import defaultdict
 
-from labs import BASE, check_out_both, describe_machine, format_median
+from labs import BASE, check_out_trees, describe_machine, format_median
 from support.lab import Lab
 from support.ledger import Ledger
 
@@ -60,7 +60,7 @@ def main() -> None:
     parser.add_argument("--commit", default=BASE)
     options = parser.parse_args()
     samples: dict[str, dict[str, list[float]]] = defaultdict(dict)
-    with check_out_both(options.commit, "idle") as trees:
+    with check_out_trees("idle", options.commit) as trees:
         for tree in trees:
             tree.make("lab-hosts")
             tree.play("molecule/default/converge.yml")

@@ -17,7 +17,7 @@ import time
 from datetime import datetime
 from unittest import mock
 
-from labs import BASE, Checkout, RunCost, check_out_both, describe_machine, format_median, measure_playbook
+from labs import BASE, Checkout, RunCost, check_out_trees, describe_machine, format_median, measure_playbook
 from support.lab import Lab
 from support.ledger import Ledger
 from support.pgbench import Pgbench
@@ -63,7 +63,7 @@ def main() -> None:
     options = parser.parse_args()
     found: dict[Checkout, list[tuple[RunCost, float]]] = {}
     switched: dict[Checkout, list[tuple[float, float]]] = {}
-    with check_out_both(options.commit, "install") as trees:
+    with check_out_trees("install", options.commit) as trees:
         for _run in range(options.runs):
             for tree in trees:
                 tree.make("lab-hosts")

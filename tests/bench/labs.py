@@ -71,22 +71,27 @@ class Checkout:
 
 
 @contextmanager
-def check_out_both(commit: str, lab: str) -> Iterator[tuple[Checkout, Checkout]]:
-    """Yield an earlier commit, checked out, and this tree. Afterwards their labs and the checkout are gone."""
-    earlier, present = (
-        Checkout(commit, ROOT / ".cache/baseline", f"{lab}-earlier"),
-        Checkout("present", ROOT, f"{lab}-present"),
-    )
-    if not earlier.directory.exists():
-        subprocess.run(
-            ["git", "worktree", "add", "--quiet", "--detach", earlier.directory, commit], cwd=ROOT, check=True
-        )
+def check_out_trees(lab: str, *commits: str) -> Iterator[tuple[Checkout, ...]]:
+    """Yield a checkout of each commit, followed by this tree. Their labs and the checkouts are removed afterwards."""
+    earlier = [
+        Checkout(commit, ROOT / f".cache/baseline-{number}", f"{lab}-earlier{number}")
+        for number, commit in enumerate(commits, 1)
+    ]
+    for tree in earlier:
+        # An interrupted benchmark can leave the checkout of another commit.
+        if tree.directory.exists():
+            subprocess.run(["git", "checkout", "--quiet", "--detach", tree.name], cwd=tree.directory, check=True)
+        else:
+            add = ["git", "worktree", "add", "--quiet", "--detach", str(tree.directory), tree.name]
+            subprocess.run(add, cwd=ROOT, check=True)
+    trees = (*earlier, Checkout("present", ROOT, f"{lab}-present"))
     try:
-        yield earlier, present
+        yield trees
     finally:
-        earlier.make("lab-down")
-        present.make("lab-down")
-        subprocess.run(["git", "worktree", "remove", "--force", earlier.directory], cwd=ROOT, check=True)
+        for tree in trees:
+            tree.make("lab-down")
+        for tree in earlier:
+            subprocess.run(["git", "worktree", "remove", "--force", tree.directory], cwd=ROOT, check=True)
 
 
 @dataclass(frozen=True)

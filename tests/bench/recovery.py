@@ -20,7 +20,7 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 
 import psycopg
-from labs import BASE, Checkout, check_out_both, describe_machine, format_median, measure_playbook
+from labs import BASE, Checkout, check_out_trees, describe_machine, format_median, measure_playbook
 from support import backups
 from support.lab import Lab
 
@@ -96,7 +96,7 @@ def main() -> None:
     parser.add_argument("--sizes", type=int, nargs="+", default=[100, 3072], help="in MiB, ascending")
     options = parser.parse_args()
     times: dict[tuple[str, str], list[tuple[float, float]]] = defaultdict(list)
-    with check_out_both(options.commit, "recovery") as trees:
+    with check_out_trees("recovery", options.commit) as trees:
         for tree in trees:
             for case, name, seconds in run_cases(tree, options.sizes, options.runs):
                 print(f"{name}, {case}: {seconds}", file=sys.stderr, flush=True)

@@ -14,7 +14,7 @@ import statistics
 import sys
 import time
 
-from labs import BASE, check_out_both, describe_machine, format_median, measure_playbook
+from labs import BASE, check_out_trees, describe_machine, format_median, measure_playbook
 from support.snapshots import INSTALLED, LabManager
 
 
@@ -35,7 +35,7 @@ def main() -> None:
     options = parser.parse_args()
     manager = LabManager(lambda text: print(text, file=sys.stderr, flush=True))
     installs, restores = [], []
-    with check_out_both(options.commit, "snapshot") as (earlier, _present):
+    with check_out_trees("snapshot", options.commit) as (earlier, _present):
         for _run in range(options.runs):
             try:
                 restores.append(time_snapshot_restore(manager))
