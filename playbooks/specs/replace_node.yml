@@ -21,4 +21,4 @@ target:
     balancer: [haproxy, pgbouncer]
     valkey: [valkey]
     backup: [backup, pgbackrest]
-hosts: {uses: [all], requires: [all], limit: any}
+hosts: {uses: [all], requires: [all]}

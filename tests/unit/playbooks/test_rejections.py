@@ -29,6 +29,7 @@ DOWN = {"cluster_hosts_down": ["node3"]}
         ("reboot", {"switchover_engine": "valkey"}, "applies only to switchover.yml"),
         ("update", DOWN, "cannot run without node3 (listed in cluster_hosts_down)"),
         ("replace_node", {**DOWN, "replace_node_host": "node1"}, "cannot run without node3"),
+        ("replace_node", {"limit": "node3", "replace_node_host": "node3"}, "Run it without --limit"),
         ("backup", {"cluster_hosts_down": ["backup1"]}, "cannot run without backup1"),
     ],
     ids=str,
