@@ -45,7 +45,8 @@ class Journal:
     def save(self) -> None:
         """Write the journal. Only the task that chooses the next step may call this."""
         DIRECTORY.mkdir(exist_ok=True)
-        (DIRECTORY / self.operation).write_text(json.dumps(vars(self)), encoding="utf-8")
+        # ansible-core 2.19 stores the warnings and errors of a registered result as objects.
+        (DIRECTORY / self.operation).write_text(json.dumps(vars(self), default=str), encoding="utf-8")
 
     def choose_next_request(self, options: Values) -> Request | None:
         """Replay the operation's procedure. Raises OperationError if the operation has failed."""

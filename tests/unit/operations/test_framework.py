@@ -193,6 +193,18 @@ def test_host_cannot_request_a_secret_through_a_registered_variable(run: Run, tm
     assert "The variable status was rejected" in done.stdout
 
 
+def test_registered_result_may_contain_warnings(run: Run, tmp_path: Path) -> None:
+    # Interpreter discovery adds a warning to the first result of every host, unless the inventory names the interpreter.
+    module = tmp_path / "ansible_collections/holdfast/persistence/plugins/modules/warn.sh"
+    module.write_text(f"#!/bin/sh\necho '{json.dumps({'leader': 'a', 'warnings': ['Careful.']})}'\n")
+    (tmp_path / "log").touch()
+    play = build_play("a")
+    play["tasks"].insert(0, {"holdfast.persistence.warn": {}, "register": "status"})
+    procedure = "def run(context):\n    yield log(['a'], (yield VariableQuery('status'))['a']['leader'])"
+    done, lines = run(procedure, play)
+    assert (done.returncode, lines) == (0, ["a:a"])
+
+
 def test_step_stops_between_tasks_when_the_lock_is_lost(run: Run) -> None:
     play = build_play("a")
     # Loading the action installs the hooks.
