@@ -227,7 +227,9 @@ def test_repository_deleted_by_a_compromised_host_is_recovered(
     assert pulled and pulled <= pull(store, tmp_path)
     versions = store.run_command("versions", "owner")
     assert store.run_command("erase", "hosts", versions).strip() == "0"
-    assert store.run_command("versions", "owner") == versions
+    # The primary's heartbeat keeps adding versions.
+    remaining = json.loads(store.run_command("versions", "owner"))
+    assert [version for version in json.loads(versions) if version not in remaining] == []
 
     assert backups(lab, f"--repo-target-time={moment}", keys=store.keys["owner"]) == labels
     hidden = store.run_command("undelete", "owner").strip()

@@ -8,6 +8,7 @@ UTC, and a umask of 077 under sudo. The user has the same umask, a minimal ansib
 from __future__ import annotations
 
 import dataclasses
+import functools
 import json
 import os
 import re
@@ -22,12 +23,12 @@ import yaml
 from support import BIN, INVENTORIES, INVENTORY, ROOT, documented_commands, packages, playbook
 from support.lab import Lab, eventually
 from support.playbook import PlaybookRun
-from support.readiness import wait_for_postgresql, wait_for_valkey
+from support.readiness import retry, wait_for_postgresql, wait_for_valkey
 from support.snapshots import Snapshot, create_hosts, wait_until_booted
 
 FOREIGN = INVENTORIES / "foreign"
 # As FOREIGN sets them.
-POSTGRESQL_PORT, READ_WRITE_PORT = 25432, 15000
+POSTGRESQL_PORT, READ_WRITE_PORT, SYNCHRONOUS_PORT = 25432, 15000, 5002
 # The user keeps one capability, which it needs to read the Python installation wherever that is.
 UNPRIVILEGED = [
     *("setpriv", "--reuid", "nobody", "--regid", "nogroup", "--clear-groups", "--no-new-privs"),
@@ -153,6 +154,9 @@ def wait_for_cluster(lab: Lab) -> None:
     cluster = Operator(lab).lab
     wait_for_postgresql(cluster, READ_WRITE_PORT)
     wait_for_valkey(cluster)
+    # After a boot, each HAProxy needs several health checks before it uses a synchronous replica.
+    for name in ("node1", "node2", "node3"):
+        retry(functools.partial(cluster.connect, cluster.addresses[name], SYNCHRONOUS_PORT, connect_timeout=10)).close()
 
 
 SSH_BARE = Snapshot(
