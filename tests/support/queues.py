@@ -86,8 +86,9 @@ def run_workers(lab: Lab, logs: Path) -> Iterator[dict[str, Queue]]:
         "apt-get install --yes --no-install-recommends ruby-sidekiq && mkdir --parents %s", str(ruby)
     )
     container = f"{lab.name}-backup1"
-    for source in (f"{ruby}/.", PROGRAMS / "jobs.rb"):
-        run("docker", "cp", source, f"{container}:{ruby}")
+    # `docker cp` cannot write to a tmpfs, and this path is on one if the checkout is in /tmp.
+    copy = 'tar --create -C "$1" . -C "$2" jobs.rb | docker exec --interactive "$3" tar --extract -C "$1"'
+    run("bash", "-o", "pipefail", "-c", copy, "copy", ruby, PROGRAMS, container)
     commands: dict[str, list[list[str | Path]]] = {
         "Celery": [[PYTHON, "-m", "jobs", "celery"], [CACHE / "bin/celery", "--app=jobs", "worker", "--concurrency=1"]],
         "RQ": [[PYTHON, "-m", "jobs", "rq"], [CACHE / "bin/rq", "worker", "--config=persistence"]],
