@@ -77,11 +77,16 @@ def create_private_directory(directory: str) -> str | None:
     return None
 
 
-def install_caching_importer(directory: str = DIRECTORY) -> None:
-    """Use CachingImporter for Ansible's payloads in this process, and collect garbage less often."""
+def reduce_garbage_collection() -> None:
+    """Collect garbage less often in this process."""
     gc.set_threshold(GC_THRESHOLD)
     # The interpreter would scan every object again just before the process ends.
     atexit.register(gc.freeze)
+
+
+def install_caching_importer(directory: str = DIRECTORY) -> None:
+    """Use CachingImporter for Ansible's payloads in this process, and collect garbage less often."""
+    reduce_garbage_collection()
     CachingImporter.directory = create_private_directory(directory)
 
     def hook(path: str) -> CachingImporter:

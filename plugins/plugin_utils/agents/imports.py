@@ -20,6 +20,8 @@ SHARED = "plugins/module_utils/"
 PACKAGE = "__init__.py"
 # Calls that import modules dynamically.
 DYNAMIC_IMPORT = re.compile(r"\bimport_module\(|\b__import__\(")
+# The start of a top-level function or class, as the formatter writes it.
+DEFINITION = re.compile(r"\n\n\n(?=def |class |@)")
 
 
 def build_import_error(path: str, found: str, remedy: str) -> OperationError:
@@ -52,7 +54,9 @@ def parse_imports(path: str, text: str) -> list[ImportedName]:
     if DYNAMIC_IMPORT.search(text):
         raise build_import_error(path, "uses a dynamic import", "Use an import statement")
     found = []
-    waiting: list[ast.stmt] = list(reversed(ast.parse(text, path).body))
+    # Every run parses all the agents' code, and most of it follows the last import.
+    rest = DEFINITION.search(text, max(text.rfind("import"), 0))
+    waiting: list[ast.stmt] = list(reversed(ast.parse(text[: rest.start()] if rest else text, path).body))
     while waiting:
         node = waiting.pop()
         if isinstance(node, ast.Import):

@@ -54,6 +54,11 @@ def test_nested_imports_are_found(text: str) -> None:
     assert list_names(find_in_collection(text, area__one="")) == ["area/one.py"]
 
 
+def test_import_between_definitions_is_found() -> None:
+    definitions = ["import os", "def first(): pass", "def second():\n    import ssl", "@cache\ndef third(): pass"]
+    assert [one.module for one in parse_imports(PROGRAM, "\n\n\n".join(definitions))] == ["os", "ssl"]
+
+
 def test_type_checking_imports_are_ignored() -> None:
     text = f"if TYPE_CHECKING:\n    from {HOME}.area import one\nelse:\n    from {HOME}.area import two"
     assert list_names(find_in_collection(text, area__one="", area__two="")) == ["area/two.py"]

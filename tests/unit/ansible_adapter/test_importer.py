@@ -23,8 +23,13 @@ print(example.VALUE)
 def test_bytecode_is_cached_until_the_source_changes(tmp_path: Path) -> None:
     package = tmp_path / "ansible_collections/holdfast/persistence/plugins/plugin_utils/package"
     package.mkdir(parents=True)
-    (package.parent / "ansible_adapter").mkdir()
-    for name in ("__init__.py", "ansible_adapter/__init__.py", "ansible_adapter/importer.py"):
+    for name in (
+        "__init__.py",
+        "ansible_adapter/__init__.py",
+        "ansible_adapter/importer.py",
+        "../module_utils/bytecode.py",
+    ):
+        (package.parent / name).parent.mkdir(exist_ok=True)
         shutil.copy(ROOT / "plugins/plugin_utils" / name, package.parent / name)
     (package / "__init__.py").touch()
     environment = {name: value for name, value in os.environ.items() if not name.startswith(("PYTHON", "ANSIBLE_"))}
