@@ -6,6 +6,7 @@ from __future__ import annotations
 import base64
 import http.client
 import json
+import socket
 import ssl
 import urllib.error
 import urllib.request
@@ -31,6 +32,18 @@ class PatroniError(Exception):
 
 class UntrustedCertificateError(PatroniError):
     """The member's certificate failed verification, so retrying will not help."""
+
+
+class QuickAckSocket(ssl.SSLSocket):
+    """A socket that does not delay its acknowledgments, which would make a request take 45 ms instead of 4 ms.
+
+    Patroni leaves Nagle's algorithm on, so it holds back a response until its preceding TLS records are acknowledged (4.0.7).
+    """
+
+    def recv_into(self, *args: Any, **kwargs: Any) -> int:
+        """Read into a buffer. The socket option is not permanent (tcp(7)), so it is set for each read."""
+        self.setsockopt(socket.IPPROTO_TCP, socket.TCP_QUICKACK, 1)
+        return super().recv_into(*args, **kwargs)
 
 
 def get_api_credentials(config: Mapping[str, Any]) -> str:
@@ -65,6 +78,7 @@ class PatroniClient:
                 f"cannot load {ca_cert} and {client_cert}: {error}",
                 "Run the tls role, or correct ca_cert and client_cert",
             ) from error
+        context.sslsocket_class = QuickAckSocket
         # Ignore proxy environment variables and connect to members directly.
         self._opener = urllib.request.build_opener(
             urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=context)
