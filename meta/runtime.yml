@@ -9,7 +9,7 @@ action_groups:
     - etcd_defragment
     - etcd_member
   patroni:
-    - _patroni_data_directory
+    - _patroni_prepare
     - _patroni_slots
     - _patroni_standby
     - patroni_cluster_info
@@ -66,7 +66,7 @@ plugin_routing:
     haproxy_info: *short
     _package_status: *short
     patroni_config: *short
-    _patroni_data_directory: *short
+    _patroni_prepare: *short
     patroni_member: *short
     _patroni_slots: *short
     _patroni_standby: *short
@@ -82,7 +82,6 @@ plugin_routing:
     _postgresql_query: *short
     _postgresql_retire: *short
     _postgresql_collations: *short
-    _postgresql_settings: *short
     _postgresql_standalone: *short
     _postgresql_upgrade_copy: *short
     _service_apply: *short

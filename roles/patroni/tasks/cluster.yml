@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 - name: cluster | Correct dynamic settings that may prevent PostgreSQL from starting
   ansible.builtin.include_tasks: repair_dynamic_config.yml
-  when: __patroni_data.state == 'running' and not __patroni_validated.checked
+  when: __patroni_data.state == 'running' and not __patroni_data.is_server_running
 
 - name: cluster | Reinitialize a member that was down during a restore
   ansible.builtin.include_tasks: reinitialize.yml

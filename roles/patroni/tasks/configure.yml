@@ -7,8 +7,8 @@
     cluster_plan.patroni.standby_cluster | length > 0 or cluster_plan.patroni.fencing_program | length > 0
     or cluster_plan.tls.revoked | length > 0 or not cluster_plan.platform.patroni.quorum or cluster_plan.patroni.enables_watchdog
 
-- name: configure | Check that the data directory belongs to this cluster
-  holdfast.persistence._patroni_data_directory: &data_directory
+- name: configure | Check the data directory and the parameters
+  holdfast.persistence._patroni_prepare: &member
     path: "{{ cluster_plan.patroni.data_dir }}"
     cluster_name: "{{ cluster_plan.name }}"
     version: "{{ cluster_plan.platform.postgresql.version }}"
@@ -16,31 +16,27 @@
     peers: "{{ cluster_plan.patroni.peer_urls }}"
     # On the first run, all peers are down and longer timeouts would add up.
     timeout: 2
-  module_defaults:
-    group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
-  register: __patroni_data
-
-# This is a separate task, because every member must detect the bootstrap lock before any of them releases it.
-- name: configure | Clean up after an interrupted bootstrap
-  holdfast.persistence._patroni_data_directory:
-    <<: *data_directory
-    undo_bootstrap: true
-    wal_path: "{{ cluster_plan.patroni.wal_path }}"
-  module_defaults:
-    group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
-  when: __patroni_data.bootstrap_interrupted and __patroni_start | default(true)
-
-- name: configure | Check that PostgreSQL accepts the parameters
-  holdfast.persistence._postgresql_settings:
     parameters: "{{ cluster_plan.patroni.all_parameters }}"
     extension_prefixes: "{{ cluster_plan.patroni.extension_prefixes }}"
     # Check mode has not installed the packages that provide the libraries.
     library_dir: >-
       {{ omit if ansible_check_mode and cluster_plan.host.missing_packages else cluster_plan.platform.postgresql.bin_dir | dirname ~ '/lib' }}
     login_port: "{{ cluster_plan.ports.postgresql }}"
-  register: __patroni_validated
+  module_defaults:
+    group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
+  register: __patroni_data
   # The parameters are cluster-wide, so abort on all members if any member could not start with them.
   any_errors_fatal: true
+
+# This is a separate task, because every member must detect the bootstrap lock before any of them releases it.
+- name: configure | Clean up after an interrupted bootstrap
+  holdfast.persistence._patroni_prepare:
+    <<: *member
+    undo_bootstrap: true
+    wal_path: "{{ cluster_plan.patroni.wal_path }}"
+  module_defaults:
+    group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
+  when: __patroni_data.bootstrap_interrupted and __patroni_start | default(true)
 
 - name: configure | Suppress the alerts for a new member during the clone
   holdfast.persistence._suppress_alerts:

@@ -303,12 +303,12 @@ def test_data_directory(patroni: Patroni, connection: dict[str, Any], tmp_path: 
 
     missing = str(tmp_path / "missing")
     for arguments, new in ((with_peers, False), (nobody, True), ({**nobody, "client_cert": missing}, True)):
-        result = run_module("_patroni_data_directory", {**arguments, "path": missing})
+        result = run_module("_patroni_prepare", {**arguments, "path": missing})
         assert (result["state"], result["new_cluster"], result["has_data"]) == ("empty", new, not new)
-    assert run_module("_patroni_data_directory", {**with_peers, "path": ours})["state"] == "ours"
-    assert "has system identifier 42" in fail_module("_patroni_data_directory", {**with_peers, "path": foreign})
-    assert "never been managed by Patroni" in fail_module("_patroni_data_directory", {**nobody, "path": ours})
+    assert run_module("_patroni_prepare", {**with_peers, "path": ours})["state"] == "ours"
+    assert "has system identifier 42" in fail_module("_patroni_prepare", {**with_peers, "path": foreign})
+    assert "never been managed by Patroni" in fail_module("_patroni_prepare", {**nobody, "path": ours})
     running = {**with_peers, "url": patroni.url, "path": foreign}
-    assert run_module("_patroni_data_directory", running)["state"] == "running"
+    assert run_module("_patroni_prepare", running)["state"] == "running"
     renamed = {**running, "cluster_name": "orders"}
-    assert "this host belongs to cluster lab" in fail_module("_patroni_data_directory", renamed)
+    assert "this host belongs to cluster lab" in fail_module("_patroni_prepare", renamed)

@@ -22,6 +22,9 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest im
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.restore_host import _ISOLATED
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql import requirements
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.extensions import CATALOG
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.settings_check import (
+    require_valid_parameters,
+)
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql_upgrade import planning
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql_upgrade.logical import planning as copying
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql_upgrade.rehearsal import rehearse_upgrade
@@ -31,7 +34,7 @@ from support.extensions import CASES, record_verdicts, verify
 from support.lab import eventually
 from support.privilege_traps import RECORDER, parse_callers
 from support.servers.postgresql_releases import create_wrappers
-from support.servers.run_module import fail_module, run_module
+from support.servers.run_module import run_module
 
 pytestmark = pytest.mark.e2e_full
 USER = "nobody" if os.geteuid() == 0 else os.environ["USER"]
@@ -168,10 +171,12 @@ def test_libraries_in_use_stay_loaded_and_start_during_a_restore(
     servers: tuple[PostgresServer, PostgresServer],
 ) -> None:
     server = servers[0]
-    options = {**login(server), "parameters": {"shared_preload_libraries": "pgaudit"}}
-    problem = fail_module("_postgresql_settings", options)
-    assert "timescaledb would no longer be preloaded, but the database orderdb" in problem
-    assert "pgaudit" not in problem
+    options = {"login_user": "postgres", **login(server), "extension_prefixes": [], "library_dir": None}
+    with pytest.raises(
+        OperationError, match="timescaledb would no longer be preloaded, but the database orderdb"
+    ) as raised:
+        require_valid_parameters({**options, "parameters": {"shared_preload_libraries": "pgaudit"}})
+    assert "pgaudit" not in raised.value.problem
     server.stop()
     start(server, **_ISOLATED)
     verify(lambda sql: query(server, sql))

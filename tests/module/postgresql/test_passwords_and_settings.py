@@ -7,8 +7,12 @@ import datetime
 
 import psycopg
 import pytest
+from ansible_collections.holdfast.persistence.plugins.module_utils.errors import OperationError
 from ansible_collections.holdfast.persistence.plugins.module_utils.host.tls.endpoints import TlsEndpoint
 from ansible_collections.holdfast.persistence.plugins.module_utils.host.tls.probe import is_serving_certificate
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.settings_check import (
+    require_valid_parameters,
+)
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.certificates import (
     CertificateAuthority,
     DesiredCertificate,
@@ -17,7 +21,7 @@ from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.certifica
     generate_private_key,
     issue_certificate,
 )
-from support.servers.run_module import ModuleFailedError, fail_module, run_module
+from support.servers.run_module import fail_module, run_module
 
 pytestmark = pytest.mark.test
 
@@ -32,8 +36,14 @@ def socket_of(server):
     return {"login_unix_socket": str(server.directory), "login_port": server.port}
 
 
-def ask(server, parameters, **options):
-    return run_module("_postgresql_settings", {"parameters": parameters, **socket_of(server), **options})
+def describe_new_member(directory):
+    files = {name: str(directory / name) for name in ("path", "ca_cert", "client_cert")}
+    return {**files, "url": "https://127.0.0.1:1", "cluster_name": "lab", "version": 17}
+
+
+def ask(server, parameters):
+    options = {"parameters": parameters, "extension_prefixes": [], "library_dir": None, "login_user": "postgres"}
+    return require_valid_parameters({**options, **socket_of(server)})
 
 
 def test_current_value_of_every_setting_is_valid(server):
@@ -47,7 +57,7 @@ def test_current_value_of_every_setting_is_valid(server):
         name: value for name, value in rows if name not in {"cluster_name", "hot_standby", "listen_addresses", "port"}
     }
     assert len(parameters) > 300
-    assert ask(server, parameters)["checked"]
+    assert ask(server, parameters)
 
 
 DESIRED_SETTINGS = [
@@ -75,17 +85,17 @@ def test_validation_agrees_with_the_server(server, name, value):
         connection.execute("ALTER SYSTEM RESET ALL")
     try:
         ask(server, {name: value})
-    except ModuleFailedError as failure:
+    except OperationError as failure:
         assert not taken, failure
-        assert name in failure.result["problems"][0]
+        assert name in failure.problem
     else:
         assert taken
 
 
-def test_all_problems_are_reported_at_once(server):
+def test_all_problems_are_reported_at_once(server, tmp_path):
     message = fail_module(
-        "_postgresql_settings",
-        {"parameters": {"wrok_mem": 1, "wal_level": "full"}, **socket_of(server)},
+        "_patroni_prepare",
+        {**describe_new_member(tmp_path), "parameters": {"wrok_mem": 1, "wal_level": "full"}, **socket_of(server)},
     )
     assert message.startswith("The PostgreSQL settings are invalid, so nothing was changed: ")
     assert "did you mean work_mem?" in message
@@ -93,8 +103,8 @@ def test_all_problems_are_reported_at_once(server):
 
 
 def test_stopped_server_is_skipped(tmp_path):
-    arguments = {"parameters": {"wrok_mem": 1}, "login_unix_socket": str(tmp_path)}
-    assert run_module("_postgresql_settings", arguments)["checked"] is False
+    arguments = {**describe_new_member(tmp_path), "parameters": {"wrok_mem": 1}, "login_unix_socket": str(tmp_path)}
+    assert run_module("_patroni_prepare", arguments)["is_server_running"] is False
 
 
 def login(cluster, password):

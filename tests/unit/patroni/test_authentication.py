@@ -8,7 +8,7 @@ from pathlib import Path
 
 import yaml
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.rest import get_api_credentials
-from ansible_collections.holdfast.persistence.plugins.modules._patroni_data_directory import compute_files_digest
+from ansible_collections.holdfast.persistence.plugins.modules._patroni_prepare import compute_files_digest
 from support.plans import PASSWORDS, probe, render_into
 
 

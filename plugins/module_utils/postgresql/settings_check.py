@@ -1,53 +1,20 @@
-#!/usr/bin/python
-# Copyright: the holdfast.persistence authors
-# Apache License 2.0 (see LICENSE) or, at your option,
-# GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Validate settings against a running PostgreSQL server."""
+"""Validate parameters against the local host and its running PostgreSQL server.
+
+Without this check, Patroni might log and ignore an invalid setting, or PostgreSQL might fail to restart.
+"""
 
 from __future__ import annotations
-
-DOCUMENTATION = r"""
-module: _postgresql_settings
-short_description: Validate settings against a running PostgreSQL server
-author: The holdfast.persistence authors (@holdfast)
-description:
-  - Validates names, units, ranges and choices against C(pg_settings) on the local server, and fails with a list of all problems.
-    Without this check, Patroni might log and ignore an invalid setting, or PostgreSQL might fail to restart.
-options:
-  parameters:
-    description: Setting names and values. Null values are skipped.
-    type: dict
-    required: true
-  extension_prefixes:
-    description: Parameter name prefixes for extensions that are not loaded yet. Extensions in C(shared_preload_libraries) can be
-      omitted.
-    type: list
-    elements: str
-    default: []
-  library_dir:
-    description:
-      - PostgreSQL library directory on this host. If set, the module also checks that preloaded libraries are installed and that
-        any required huge pages are reserved. These checks do not need a running server.
-    type: path
-extends_documentation_fragment:
-  - holdfast.persistence.postgresql
-"""
-
-EXAMPLES = r"""
-# Private module.
-"""
 
 import os
 from collections.abc import Iterator
 from typing import Any
 
-from ansible.module_utils.basic import AnsibleModule
-
-from ..module_utils.postgresql import logical_slots
-from ..module_utils.postgresql.admin_session import DATABASES, LOGIN_OPTIONS, connect_local, read_setting_definitions
-from ..module_utils.postgresql.replication_state import TRANSIENT_SLOTS
-from ..module_utils.postgresql.settings import (
+from ..errors import OperationError
+from . import logical_slots
+from .admin_session import DATABASES, connect_local, read_setting_definitions
+from .replication_state import TRANSIENT_SLOTS
+from .settings import (
     ESSENTIAL_LIBRARIES,
     find_startup_problems,
     parse_huge_pages,
@@ -98,31 +65,16 @@ def check_slots_in_use(params: dict[str, Any]) -> Iterator[str]:
             )
 
 
-def main() -> None:
-    """Run the module."""
-    module = AnsibleModule(
-        argument_spec={
-            "parameters": {"type": "dict", "required": True},
-            "extension_prefixes": {"type": "list", "elements": "str", "default": []},
-            "library_dir": {"type": "path"},
-            **LOGIN_OPTIONS,
-        },
-        supports_check_mode=True,
-    )
-    params = module.params
+def require_valid_parameters(params: dict[str, Any]) -> bool:
+    """Return whether a server is running, without which only the host is checked. Raises OperationError with all problems.
+
+    params has LOGIN_OPTIONS and the `parameters`, `extension_prefixes` and `library_dir` options of the _patroni_prepare module.
+    """
     settings = read_setting_definitions(params)
-    found: list[str] = []
+    found = find_startup_blockers(params["parameters"], params["library_dir"]) if params["library_dir"] else []
     if settings is not None:
         found += validate_parameters(params["parameters"], settings, params["extension_prefixes"])
-    if params["library_dir"]:
-        found += find_startup_blockers(params["parameters"], params["library_dir"])
-    if settings is not None:
         found += [*check_libraries_in_use(params), *check_slots_in_use(params)]
     if found:
-        msg = f"The PostgreSQL settings are invalid, so nothing was changed: {'; '.join(found)}."
-        module.fail_json(msg=msg, checked=settings is not None, problems=found)
-    module.exit_json(changed=False, checked=settings is not None, problems=[])
-
-
-if __name__ == "__main__":
-    main()
+        raise OperationError(f"The PostgreSQL settings are invalid, so nothing was changed: {'; '.join(found)}.")
+    return settings is not None

@@ -3,19 +3,21 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Verify that a data directory belongs to this cluster before Patroni starts.
+"""Check a member's data directory and parameters before Patroni is configured.
 
 `has_data` is true if this directory or any member that responds has data, in which case no member may run initdb.
+`is_server_running` is true if PostgreSQL accepts local connections.
 """
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
-module: _patroni_data_directory
-short_description: Verify that a PostgreSQL data directory belongs to the cluster
+module: _patroni_prepare
+short_description: Check a member's data directory and parameters before Patroni is configured
 author: The holdfast.persistence authors (@holdfast)
 description:
   - Fails unless O(path) is missing, is empty, or belongs to the Patroni cluster O(cluster_name).
+  - Validates the names, units, ranges and choices of O(parameters) against C(pg_settings), if the local server is running.
 options:
   path:
     description: The data directory.
@@ -34,6 +36,18 @@ options:
     type: list
     elements: str
     default: []
+  parameters:
+    description: PostgreSQL parameter names and values. Null values are skipped.
+    type: dict
+    default: {}
+  extension_prefixes:
+    description: Parameter name prefixes for extensions that are neither loaded yet nor in C(shared_preload_libraries).
+    type: list
+    elements: str
+    default: []
+  library_dir:
+    description: PostgreSQL's library directory. If set, preloaded libraries must be installed and any required huge pages reserved.
+    type: path
   undo_bootstrap:
     description:
       - Whether to release Patroni's bootstrap lock and rename O(path) and O(wal_path). Empty directories are not renamed.
@@ -46,6 +60,7 @@ options:
     default: ""
 extends_documentation_fragment:
   - holdfast.persistence.patroni
+  - holdfast.persistence.postgresql
 """
 
 EXAMPLES = r"""
@@ -71,6 +86,8 @@ from ..module_utils.patroni.agent import CONFIG_PATH, LEADER, connect_to_etcd_ke
 from ..module_utils.patroni.connection import build_argument_spec, create_client
 from ..module_utils.patroni.datadir import DataDirectory, verify_cluster_identity
 from ..module_utils.patroni.rest import PatroniError, UntrustedCertificateError
+from ..module_utils.postgresql.admin_session import LOGIN_OPTIONS
+from ..module_utils.postgresql.settings_check import require_valid_parameters
 
 CONTROL_BYTES = 8
 ENABLED = "/etc/systemd/system/multi-user.target.wants/patroni.service"
@@ -232,8 +249,12 @@ def main() -> None:
             cluster_name={"type": "str", "required": True},
             version={"type": "int", "required": True},
             peers={"type": "list", "elements": "str", "default": []},
+            parameters={"type": "dict", "default": {}},
+            extension_prefixes={"type": "list", "elements": "str", "default": []},
+            library_dir={"type": "path"},
             undo_bootstrap={"type": "bool", "default": False},
             wal_path={"type": "str", "default": ""},
+            **LOGIN_OPTIONS,
         ),
         supports_check_mode=True,
     )
@@ -242,7 +263,8 @@ def main() -> None:
             if not module.check_mode:
                 undo_bootstrap(module)
             module.exit_json(changed=True)
-        module.exit_json(**validate_data_directory(module.params))
+        result = validate_data_directory(module.params)
+        module.exit_json(**result, is_server_running=require_valid_parameters(module.params))
     except (OperationError, PatroniError, EtcdError, OSError) as error:
         module.fail_json(msg=str(error))
 
