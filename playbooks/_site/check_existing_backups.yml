@@ -23,3 +23,4 @@
         absent: "{{ groups['postgresql'] | difference(ansible_play_hosts) }}"
         new_cluster: "{{ __options.confirm_new_cluster == cluster_plan.name }}"
       run_once: true
+      when: ansible_play_hosts | map('extract', hostvars, ['__existing_backups', 'is_settled']) is not all

@@ -192,14 +192,27 @@ def reject_shared_repository(params: dict[str, Any], local: LocalRestoreHost, fo
     heartbeat.require_no_other_primary(local.run_pgbackrest, local.settings.stanza, found.current, own or [], found)
 
 
+def is_about_to_start_archiving(settings: RestoreSettings) -> bool:
+    """Return whether the cluster has repositories, but this member's existing configuration does not use them."""
+    path = f"{settings.data_dir}/postgresql.conf"
+    if not (settings.repositories and os.path.exists(path)):
+        return False
+    with run_as_user("postgres"):
+        return "archive-push" not in read_text(path)
+
+
+def inspect_host(local: LocalRestoreHost) -> dict[str, Any]:
+    """Return the `host` facts and `is_settled`. If the latter is true on all hosts, the guard step has nothing to check."""
+    host = local.gather_facts()
+    is_in_service = bool(host.system_identifier) and host.state.phase == restore_state.DONE
+    is_settled = is_in_service and not host.overrides and not is_about_to_start_archiving(local.settings)
+    return {"host": asdict(host), "is_settled": is_settled}
+
+
 def reject_archiving_conflict(local: LocalRestoreHost) -> None:
     """Raise OperationError if a running cluster, such as a promoted standby, would start archiving to another cluster's repository."""
-    settings, path = local.settings, f"{local.settings.data_dir}/postgresql.conf"
-    if not (settings.repositories and os.path.exists(path)):
-        return
-    with run_as_user("postgres"):
-        is_archiving = "archive-push" in read_text(path)
-    for number in () if is_archiving else range(1, settings.repositories + 1):
+    settings = local.settings
+    for number in range(1, settings.repositories + 1) if is_about_to_start_archiving(settings) else ():
         try:
             heartbeat.require_no_other_primary(
                 local.run_pgbackrest, settings.stanza, [number], settings.addresses or []
@@ -288,7 +301,7 @@ def run_step(module: AnsibleModule, local: LocalRestoreHost, step: str) -> dict[
     params, state = module.params, RestoreState(**module.params["restore"])
     result: dict[str, Any] = {}
     if step == "inspect":
-        result = {"host": asdict(local.gather_facts())}
+        result = inspect_host(local)
     elif step == "preview":
         result = preview_restore(local.settings, json.loads(params["sources"]), state)
     elif step == "plan":

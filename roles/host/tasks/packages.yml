@@ -43,6 +43,9 @@
         policy_rc_d: 101
         update_cache: true
         lock_timeout: 300
+      environment:
+        # Otherwise, the packages' scripts reload systemd about 20 times. It loads new units on demand (ENVIRONMENT.md in systemd's source).
+        SYSTEMD_OFFLINE: "1"
       when: not ansible_check_mode
 
     # A bare host has no package lists, and check mode must not download any.

@@ -8,6 +8,7 @@
   ansible.builtin.raw: >-
     run() { env --chdir=/ runuser --user postgres -- pgbackrest --stanza={{ cluster_plan.name | quote }} --log-level-console=warn check; };
     run || { [ $? = 82 ] && run; }
+  register: __pgbackrest_checked
   changed_when: false
   throttle: 1
   when: cluster_plan.pgbackrest.can_check and 'backup' in group_names and not ansible_check_mode
@@ -16,7 +17,13 @@
 - name: verify | Check that all members can access all repositories
   ansible.builtin.raw: >-
     run() { env --chdir=/ runuser --user postgres -- pgbackrest --stanza={{ cluster_plan.name | quote }} --log-level-console=warn "$@"; };
-    run check || { [ $? = 27 ] && for number in {{ cluster_plan.pgbackrest.repositories | map(attribute='number') | join(' ') }};
-    do run --repo=$number repo-get archive/{{ cluster_plan.name | quote }}/archive.info > /dev/null || exit; done; }
+    {{ '' if __pgbackrest_is_archiving_verified else 'run check && exit; [ $? = 27 ] || exit;' }}
+    for number in {{ cluster_plan.pgbackrest.repositories | map(attribute='number') | join(' ') }};
+    do run --repo=$number repo-get archive/{{ cluster_plan.name | quote }}/archive.info > /dev/null || exit; done
+  vars:
+    # If the backup hosts manage all repositories and have just checked them, the primary need not switch another segment.
+    __pgbackrest_is_archiving_verified: >-
+      {{ cluster_plan.pgbackrest.own_repositories | length == 0
+         and cluster_plan.groups.backup | map('extract', hostvars, ['__pgbackrest_checked', 'rc']) | map('default', 1) is not any }}
   changed_when: false
   when: cluster_plan.pgbackrest.can_check and 'backup' not in group_names and not ansible_check_mode
