@@ -8,11 +8,12 @@ Every task is checked against its module's documentation.
 from __future__ import annotations
 
 import ast
+import contextlib
 import functools
 import importlib
 import json
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Generator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, ClassVar
@@ -25,6 +26,8 @@ from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations.fr
     Context,
     JsonArgument,
     OperatorMessage,
+    Procedure,
+    Request,
     RequestOutcome,
     Stage,
     Step,
@@ -78,6 +81,8 @@ class Simulation:
         self.operation = type(self).__module__.rpartition(".")[2]
         self.check_mode, self.time, self.position = False, 1_800_000_000, 0
         self.current_options: Values = {}
+        # Whether to replay the procedure for each step, as Ansible's workers do. That tests its determinism, but takes quadratic time.
+        self.replays = True
         self.fault: Fault | None = None
         self.messages: list[Any] = []
         self.stage_variables: dict[str, Any] = {}
@@ -136,22 +141,27 @@ class Simulation:
         procedure = importlib.import_module(f"{framework.__package__}.{self.operation}.procedure").run
         stages = iter(list_stage_plays(self.operation))
         stage, context = self._start_stage(next(stages), "", options)
-        first, history = context, list[RequestOutcome]()
+        requests = (_replay_requests if self.replays else framework.iterate_requests)(procedure, context)
         try:
-            while request := framework.choose_next_request(procedure, first, history):
+            request = next(requests, None)
+            while request:
                 if isinstance(request, Step):
-                    history.append(self._run_step(request, stage, context))
+                    outcome = self._run_step(request, stage, context)
                 elif isinstance(request, VariableQuery):
-                    history.append(RequestOutcome(request.name, self.read_variable(request.name)))
+                    outcome = RequestOutcome(request.name, self.read_variable(request.name))
                 elif isinstance(request, OperatorMessage):
                     self.messages.append(request.content)
-                    history.append(RequestOutcome(framework.get_request_name(request)))
+                    outcome = RequestOutcome(framework.get_request_name(request))
                 else:
                     self.stage_variables |= request.variables
                     self.run_plays_before(request)
                     stage, context = self._start_stage(next(stages), request.name, options)
-                    history.append(RequestOutcome(stage, context))
+                    outcome = RequestOutcome(stage, context)
+                request = None
+                with contextlib.suppress(StopIteration):
+                    request = requests.send(outcome)
         finally:
+            requests.close()
             self.fault = None
 
     def list_steps(self) -> list[tuple[str, list[str]]]:
@@ -205,6 +215,14 @@ class Simulation:
             if task.until(result):
                 return result
         raise OperationError(task.describe_failure(result) or "timed out")
+
+
+def _replay_requests(
+    procedure: Callable[[Context], Procedure], context: Context
+) -> Generator[Request, RequestOutcome, None]:
+    history: list[RequestOutcome] = []
+    while request := framework.choose_next_request(procedure, context, history):
+        history.append((yield request))
 
 
 def create_simulation(operation: str) -> Simulation:

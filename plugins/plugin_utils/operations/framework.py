@@ -181,19 +181,17 @@ def get_request_name(request: Request) -> str:
     return "message" if isinstance(request, OperatorMessage) else request.name
 
 
-def choose_next_request(
-    procedure: Callable[[Context], Procedure], context: Context, history: Sequence[RequestOutcome]
-) -> Request | None:
-    """Return the request that follows the history, or None if the operation is complete. Raises OperationError if it has failed."""
-    requests, deferred = procedure(context), []
-    request: Request | None
+def iterate_requests(
+    procedure: Callable[[Context], Procedure], context: Context
+) -> Generator[Request, RequestOutcome, None]:
+    """Yield each request of a procedure, and receive its outcome. Raises OperationError if the operation fails."""
+    requests, deferred = procedure(context), list[RequestOutcome]()
     try:
         request = next(requests)
-        for outcome in history:
-            if get_request_name(request) != outcome.name:
-                raise RuntimeError(
-                    f"The procedure requested '{outcome.name}' before, but '{get_request_name(request)}' now"
-                )
+        while not (deferred and isinstance(request, Stage)):
+            outcome = yield request
+            if (name := get_request_name(request)) != outcome.name:
+                raise RuntimeError(f"The procedure requested '{outcome.name}' before, but '{name}' now")
             if not outcome.errors:
                 request = requests.send(outcome.result)
             elif isinstance(request, Step) and request.defers_errors:
@@ -202,15 +200,26 @@ def choose_next_request(
             else:
                 request = requests.throw(StepError(outcome))
     except StopIteration:
-        request = None
+        pass
     finally:
         # close() would fail if the procedure yields a step in a `finally` clause.
         with contextlib.suppress(KeyboardInterrupt, Exception):
             while True:
                 requests.throw(KeyboardInterrupt())
-    if deferred and (request is None or isinstance(request, Stage)):
+    if deferred:
         raise StepError(deferred[0])
-    return request
+
+
+def choose_next_request(
+    procedure: Callable[[Context], Procedure], context: Context, history: Sequence[RequestOutcome]
+) -> Request | None:
+    """Return the request that follows the history, or None if the operation is complete. Raises OperationError if it has failed."""
+    with contextlib.closing(iterate_requests(procedure, context)) as requests, contextlib.suppress(StopIteration):
+        request = next(requests)
+        for outcome in history:
+            request = requests.send(outcome)
+        return request
+    return None
 
 
 def join_sentences(*parts: object) -> str:

@@ -185,7 +185,9 @@ class Hosts(Simulation):
             return {"summary": "Found a backup."}
         member, state = self._find_member(host), restore_state.RestoreState(**arguments.get("restore", {}))
         if names == ["inspect"]:
-            return {"host": asdict(self.inspect(member))}
+            # The simulator copies results through JSON, so the deep copy of asdict() would only cost time.
+            facts = self.inspect(member)
+            return {"host": {**vars(facts), "state": vars(facts.state)}}
         if names == ["plan"]:
             hosts = list(map(restore_state.parse_member_facts, arguments["hosts"]))
             return {"plan": state.plan or self.choose_backup(state, hosts)}

@@ -17,7 +17,10 @@ def test_every_operation_has_a_playbook_and_a_simulation() -> None:
     assert sorted(path.stem for path in ROOT.glob("tests/support/simulations/[!_]*.py")) == OPERATIONS
 
 
-@pytest.mark.parametrize("kind", [KILL, FAILURE, UNREACHABLE])
+@pytest.mark.parametrize(
+    "kind",
+    [pytest.param(KILL, marks=pytest.mark.untraced), FAILURE, pytest.param(UNREACHABLE, marks=pytest.mark.untraced)],
+)
 @pytest.mark.parametrize("operation", OPERATIONS)
 def test_interrupted_operation_is_safe_and_resumes(operation: str, kind: str) -> None:
     uninterrupted = create_simulation(operation)
@@ -26,10 +29,13 @@ def test_interrupted_operation_is_safe_and_resumes(operation: str, kind: str) ->
     assert uninterrupted.position
     for position in range(uninterrupted.position):
         hosts = create_simulation(operation)
+        # Replay each path once: the cleanup after a failure, and the resumption after a kill.
+        hosts.replays = kind == FAILURE
         with pytest.raises(Killed if kind == KILL else OperationError):
             hosts.run(Fault(kind, position))
         print(f"{kind} at {position}, after {hosts.list_steps()[-1:]}")
         hosts.assert_safe(kind)
+        hosts.replays = kind == KILL
         hosts.rerun()
         hosts.assert_complete()
 

@@ -41,7 +41,9 @@ def cluster(phase, **changes):
 def test_random_operations_match_the_model(seeds):
     seen = set()
     for seed in seeds:
-        seen.update(restore_model.run(Hosts(Random(seed)), seed, 12))
+        hosts = Hosts(Random(seed))
+        hosts.replays = seed < 50
+        seen.update(restore_model.run(hosts, seed, 12))
     assert seen == set(restore_model.OPERATIONS)
 
 
