@@ -31,7 +31,7 @@ TEST_PACKAGES = . tools/lib.sh && install_packages zstd=zstd age=age rclone=rclo
 MKDOCS = PYTHONPATH=.link NO_MKDOCS_2_WARNING=1 mkdocs
 BENCHMARKS = $(basename $(notdir $(shell grep --files-with-matches '^if __name__' tests/bench/*.py)))
 
-.PHONY: help bootstrap lock lab lab-hosts lab-connection site status lab-down docs lint .lint-code .lint-ansible unit coverage test e2e e2e-full record faults bench clean
+.PHONY: help bootstrap lock lab lab-hosts lab-connection site status lab-down docs lint .lint-code .lint-ansible unit coverage test .test-untraced e2e e2e-full record faults bench clean
 
 help: ## List the commands
 	@grep --extended-regexp '^[a-z0-9-]+:.*##' Makefile | sed --regexp-extended 's/:.*## /\t/' | expand --tabs=16
@@ -92,8 +92,14 @@ coverage: bootstrap ## Measure unit test coverage and update docs/coverage.md
 
 test: bootstrap ## Run lint, the unit, packaging and core module tests, and Molecule
 	@$(TEST_PACKAGES)
-	tools/stage 'Unit, packaging and core module tests' $(PYTEST) $(PARALLEL) $(COVERAGE) --tier=test tests/packaging tests/module tests/unit
-	@tools/stage 'Molecule and lint' tools/run-in-background 'make lint' tools/molecule
+	tools/stage 'Unit, packaging and core module tests' $(PYTEST) $(PARALLEL) $(COVERAGE) \
+		--tier=test -m 'not untraced' tests/packaging tests/module tests/unit
+	@tools/stage 'Molecule, lint and untraced tests' \
+		tools/run-in-background 'make --jobs=3 --output-sync .test-untraced .lint-code .lint-ansible' tools/molecule
+
+# These tests need only CPU time, so they can use what Molecule leaves while it waits for the hosts.
+.test-untraced:
+	$(PYTEST) -p no:cacheprovider -m untraced tests/unit
 
 e2e: bootstrap ## Run sanity, the other module tests, and the end-to-end tests of CI (MINUTES=N, BASE=COMMIT, SELECT=MARKERS, SEED=N)
 	@$(TEST_PACKAGES)

@@ -25,6 +25,8 @@ FULL_ONLY = {
     "upgrade_postgresql": "test_upgrade_postgresql.py",
     "upgrade_release": "test_upgrade_release.py",
 }
+# The tests directly in these directories mostly analyze files or start Ansible.
+UNTRACED_DIRECTORIES = {ROOT / "tests" / name for name in ("unit", "unit/docs", "unit/playbooks", "unit/roles")}
 # The name of the lab that a test uses, set by the lab fixture; and whether the test has failed so far.
 LAB_NAME = pytest.StashKey[str]()
 HAS_FAILED = pytest.StashKey[bool]()
@@ -83,6 +85,21 @@ def deselect(config: pytest.Config, items: list[pytest.Item], unwanted: list[pyt
     items[:] = [item for item in items if item not in removed]
 
 
+def add_automatic_markers(item: pytest.Item) -> None:
+    """Add the markers that follow from a test's location, kind and fixtures."""
+    for name in list_feature_markers(item.path):
+        item.add_marker(name)
+    is_property_based = hasattr(getattr(item, "obj", None), "is_hypothesis_test")
+    if item.path.parent in UNTRACED_DIRECTORIES or (is_property_based and item.get_closest_marker("unit")):
+        item.add_marker("untraced")
+    if "lab" in getattr(item, "fixturenames", ()):
+        item.add_marker("lab")
+    if item.get_closest_marker("dotnet") and not os.environ.get("HOLDFAST_DOTNET_CLIENT"):
+        item.add_marker(
+            pytest.mark.skip("not run: set HOLDFAST_DOTNET_CLIENT to the .NET client (tests/dotnet/README.md)")
+        )
+
+
 def check_markers(items: list[pytest.Item]) -> None:
     """Reject an `e2e` tier in which a playbook has no test, or a lab test has no duration."""
     tested = {name for item in items for name in get_marker(item).args}
@@ -98,14 +115,7 @@ def check_markers(items: list[pytest.Item]) -> None:
 @pytest.hookimpl(wrapper=True)
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> Generator[None]:
     for item in items:
-        for name in list_feature_markers(item.path):
-            item.add_marker(name)
-        if "lab" in getattr(item, "fixturenames", ()):
-            item.add_marker("lab")
-        if item.get_closest_marker("dotnet") and not os.environ.get("HOLDFAST_DOTNET_CLIENT"):
-            item.add_marker(
-                pytest.mark.skip("not run: set HOLDFAST_DOTNET_CLIENT to the .NET client (tests/dotnet/README.md)")
-            )
+        add_automatic_markers(item)
     if wanted := config.getoption("tier"):
         deselect(config, items, [item for item in items if find_tier({m.name for m in item.iter_markers()}) != wanted])
     if wanted == "e2e":

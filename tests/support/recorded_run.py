@@ -57,7 +57,9 @@ class RecordedRun:
 
     def check_specification(self) -> str:
         """Validate the command line against the playbook's specification, as the first task of every playbook does."""
-        result = self._run_action(_playbook_spec.ActionModule, playbook=self._playbook)
+        # Otherwise, the next fork of this process would try to load plugins for a worker.
+        with mock.patch.object(_playbook_spec.preload, "request_plugin_preload"):
+            result = self._run_action(_playbook_spec.ActionModule, playbook=self._playbook)
         self._registered["__options"] = result.get("options")
         return str(result["msg"]) if result.get("failed") else ""
 

@@ -3,7 +3,7 @@
 
 The planners are the files whose docstring says "No I/O.". Tracing slows down all code on Python 3.11, so it is limited to the
 imports of the collection and to the example-based unit tests. Leaving out the property-based tests also keeps the figures
-independent of random input. Load the plugin with `-p support.unit_coverage`, and only when all unit tests run.
+independent of random input. Load the plugin with `-p support.unit_coverage`, and only when all traced tests run.
 """
 
 from __future__ import annotations
@@ -25,10 +25,6 @@ MINIMUM = 90
 PACKAGE_MINIMUM = 75
 PAGE = ROOT / "docs/coverage.md"
 HEADER = "| Package | Statements | Covered | Planner statements | Covered |"
-UNIT = ROOT / "tests/unit"
-# The tests directly in these directories mostly analyze files or start Ansible.
-UNTRACED_DIRECTORIES = {UNIT, UNIT / "docs", UNIT / "playbooks", UNIT / "roles"}
-UNTRACED_MARKERS = {"hypothesis", "untraced"}
 
 
 @dataclass(frozen=True)
@@ -81,11 +77,7 @@ def find_shortfalls(files: list[FileCoverage]) -> list[str]:
 
 def is_traced(item: pytest.Item) -> bool:
     """Return whether a test counts toward coverage."""
-    return (
-        item.path.is_relative_to(UNIT)
-        and item.path.parent not in UNTRACED_DIRECTORIES
-        and UNTRACED_MARKERS.isdisjoint(marker.name for marker in item.iter_markers())
-    )
+    return bool(item.get_closest_marker("unit")) and not item.get_closest_marker("untraced")
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:

@@ -22,6 +22,8 @@ import tempfile
 from concurrent.futures import ThreadPoolExecutor
 
 TIMEOUT_SECONDS = 20
+# The kernel completes a handshake even on a busy host. This allows for two retransmissions before a port counts as filtered.
+CONNECT_SECONDS = 4
 # How long the cluster bus has to keep a connection open to count as serving it: on a busy machine it is late to close one, too.
 RETRY_SECONDS = 5
 POSTGRESQL_TLS = struct.pack("!II", 8, 80877103)
@@ -100,7 +102,8 @@ def create_tls_context(question: dict, manner: str, directory: str) -> ssl.SSLCo
 def try_connection(question: dict, directory: str, door: tuple[str, int, str], manner: str) -> str:
     """Open a connection, as plain text or over TLS, and return what the service made of it. Raises OSError."""
     address, port, protocol = door
-    with socket.create_connection((address, port), TIMEOUT_SECONDS) as connection:
+    with socket.create_connection((address, port), CONNECT_SECONDS) as connection:
+        connection.settimeout(TIMEOUT_SECONDS)
         if manner == "plain":
             return send_first_message(connection, protocol)
         if protocol == "postgresql":

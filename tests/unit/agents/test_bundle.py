@@ -99,7 +99,7 @@ def write_bundle(name: str, directory: Path) -> Path:
 def run_python(*words: str | Path) -> subprocess.CompletedProcess[str]:
     """Run Python as units do, and without any installed package."""
     return subprocess.run(
-        [sys.executable, "-I", "-S", "-B", *words], capture_output=True, text=True, timeout=60, check=False
+        [sys.executable, "-I", "-S", "-B", *words], capture_output=True, text=True, timeout=300, check=False
     )
 
 

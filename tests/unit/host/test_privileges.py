@@ -10,6 +10,7 @@ import re
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.host.files import privileges
@@ -131,8 +132,8 @@ def test_permissions_are_never_set_through_a_link(tmp_path: Path) -> None:
 def test_first_non_root_owner_controls_the_path(monkeypatch: pytest.MonkeyPatch) -> None:
     owners = {"/": 0, "/var": 0, "/var/lib": 0, "/var/lib/postgresql": 105, "/var/lib/postgresql/17": 0}
     status = {path: os.stat_result((0, 0, 0, 0, uid, 0, 0, 0, 0, 0)) for path, uid in owners.items()}
-    monkeypatch.setattr(privileges.os, "lstat", status.__getitem__)
-    monkeypatch.setattr(privileges.os, "stat", status.__getitem__)
+    # pytest and the garbage collector's finalizers need the real functions.
+    monkeypatch.setattr(privileges, "os", SimpleNamespace(path=os.path, lstat=status.get, stat=status.get))
     assert privileges.find_first_nonroot_owner("/var/lib") == 0
     assert privileges.find_first_nonroot_owner("/var/lib/postgresql") == 105
     assert privileges.find_first_nonroot_owner("/var/lib/postgresql/17") == 105
