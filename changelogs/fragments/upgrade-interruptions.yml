@@ -1,6 +1,8 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 bugfixes:
+  - pgbackrest_stanza - after a major upgrade or the replacement of a cluster, the stanza is now upgraded even if a failing ``archive-push``
+    holds pgBackRest's lock. The module reported no change, and WAL archiving kept failing until the playbook was rerun.
   - upgrade_postgresql playbook - a rerun no longer deletes the primary's new data directory if the previous run ended after the primary had
     recorded the upgrade as complete, but before all replicas had.
   - upgrade_postgresql playbook - with ``patroni_wal_dir``, an upgrade that was interrupted while it moved WAL can now be resumed or rolled back.

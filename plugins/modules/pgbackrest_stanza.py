@@ -115,7 +115,7 @@ def run_pgbackrest(module: AnsibleModule, *arguments: str) -> tuple[int, str, st
 
 
 def run_with_lock_retry(module: AnsibleModule, command: str, *, wait: bool = True) -> tuple[int, str, str]:
-    """Run a command that locks the stanza. An archive-push that is failing for lack of the stanza holds that lock briefly."""
+    """Run a command that locks the stanza. An archive-push that fails on a missing or outdated stanza holds that lock briefly."""
     # pgBackRest does not wait for its lock.
     for _attempt in poll(LOCK_SECONDS if wait else 0, 0.3):
         code, out, err = run_pgbackrest(module, "--log-level-console=warn", *exclude_unreachable_hosts(), command)
@@ -155,18 +155,20 @@ def reject_shared_repository(module: AnsibleModule) -> None:
 
 def create_or_upgrade_stanza(module: AnsibleModule, stanza: Stanza) -> list[str]:
     """Create or upgrade the stanza and return the actions performed. Fails the module on error."""
-    code, out, err = run_with_lock_retry(module, "stanza-create", wait=bool(stanza.uninitialized_repositories))
+    is_outdated = stanza.has_older_major_version(module.params["postgresql_version"])
+    must_change = is_outdated or bool(stanza.uninitialized_repositories)
+    code, out, err = run_with_lock_retry(module, "stanza-create", wait=must_change or module.params["new_cluster"])
     text = f"{out}\n{err}".strip()
     if not code:
         return ["create"] if stanza.uninitialized_repositories else []
-    if BUSY in text and not stanza.uninitialized_repositories:
-        # A running backup has already verified that the stanza matches the cluster.
+    # A backup can hold the lock for hours, and has already verified that the stanza matches the cluster.
+    if BUSY in text and not must_change:
         return []
     if MISMATCH not in text:
         module.fail_json(msg=f"The stanza could not be created: {text}")
     if module.params["addresses"]:
         reject_shared_repository(module)
-    if not (stanza.has_older_major_version(module.params["postgresql_version"]) or module.params["new_cluster"]):
+    if not (is_outdated or module.params["new_cluster"]):
         module.fail_json(
             msg=f"The repository contains backups of another cluster named {module.params['stanza']}. The repository was not modified. "
             "Restore the backups with restore_postgresql.yml, choose another cluster_name or repository path, or keep this cluster with "
@@ -209,13 +211,12 @@ def main() -> None:
         )
     missing = sorted(wanted & set(before.uninitialized_repositories))
     actions = (["create"] if missing else []) if module.check_mode else create_or_upgrade_stanza(module, before)
-    known = wanted - set(missing)
     module.exit_json(
         changed=bool(actions),
         actions=actions,
         missing=missing,
         diff={
-            "before": "".join(f"repository {number}: {before.name}\n" for number in sorted(known)),
+            "before": "".join(f"repository {number}: {before.name}\n" for number in sorted(wanted - set(missing))),
             "after": "".join(f"repository {number}: {before.name}\n" for number in sorted(wanted)),
         },
     )

@@ -17,7 +17,7 @@
 - name: verify | Check that all members can access all repositories
   ansible.builtin.raw: >-
     run() { env --chdir=/ runuser --user postgres -- pgbackrest --stanza={{ cluster_plan.name | quote }} --log-level-console=warn "$@"; };
-    {{ '' if __pgbackrest_is_archiving_verified else 'run check && exit; [ $? = 27 ] || exit;' }}
+    {{ '' if __pgbackrest_is_archiving_verified else 'run check; status=$?; [ $status = 27 ] || exit $status;' }}
     for number in {{ cluster_plan.pgbackrest.repositories | map(attribute='number') | join(' ') }};
     do run --repo=$number repo-get archive/{{ cluster_plan.name | quote }}/archive.info > /dev/null || exit; done
   vars:
