@@ -76,10 +76,6 @@ class ConvergenceWaiter:
         """
         self._await_check(endpoints, CLUSTER_NODES, partial(_check_slot_owners, slots=frozenset(slots)))
 
-    def await_replication_links(self, replicas: Sequence[Endpoint]) -> None:
-        """Wait until replicas stream from their primaries."""
-        self._await_check(replicas, REPLICATION_INFO, _check_replication_link)
-
     def await_failure_flags_cleared(self, endpoints: Sequence[Endpoint], nodes: Collection[str]) -> None:
         """Wait until no server flags these node IDs as failed.
 

@@ -15,6 +15,7 @@ from .convergence import POLL_SECONDS, ConvergenceProblem, ConvergenceWaiter, bu
 from .gossip_settings import DEFAULT_INTERVAL, NODE_TIMEOUT, PING_INTERVAL, SYNC_DELAY, GossipTimeouts
 from .topology import parse_info, parse_pairs
 
+RESEND_SECONDS = 0.25
 # Maximum time that servers run with a shortened node timeout.
 SHORT_TIMEOUT_SECONDS = 2.0
 # A departing server keeps redirecting clients until it has been idle for IDLE_SECONDS, up to a maximum of MAX_REDIRECT_SECONDS.
@@ -179,17 +180,18 @@ class MembershipManager:
 
     def clear_slot_migrations(self, states: NodeStates, marked: Mapping[str, slot_ranges.Ranges]) -> None:
         """Clear migrating and importing marks on primaries and their replicas. Raises OperationError and ValkeyError."""
-        # The change only reaches a replica through the replication stream. A full synchronization leaves its marks in place.
-        nodes = {endpoint: state.view.myself for endpoint, state in states.items()}
-        self._convergence.await_replication_links(
-            [e for e, node in nodes.items() if node.marks and node.primary_id in marked]
-        )
-        endpoint_of = map_node_endpoints(states)
-        requests = {
-            endpoint_of[node]: [("CLUSTER", "SETSLOT", slot, "STABLE") for slot in slot_ranges.iter_slots(ranges)]
-            for node, ranges in marked.items()
-        }
-        self._fleet.run_commands(requests)
+        endpoint_of, timeout = map_node_endpoints(states), self._convergence.wait_timeout
+        slots = {node: set(slot_ranges.iter_slots(ranges)) for node, ranges in marked.items()}
+        requests = {endpoint_of[node]: [("CLUSTER", "SETSLOT", s, "STABLE") for s in slots[node]] for node in slots}
+        replicas = {e: slots[node] for e, state in states.items() if (node := state.view.myself.primary_id) in slots}
+        # A full synchronization leaves a replica's marks in place, and Valkey 8.1 does not replicate this command until the primary
+        # lists the replica as online. The replica reports its link as up before that, so repeat the command until it takes effect.
+        for _attempt in poll(timeout, RESEND_SECONDS):
+            self._fleet.run_commands(requests)
+            views = self._fleet.query_cluster_views(replicas)
+            if not (pending := [e for e in views if any(mark.slot in replicas[e] for mark in views[e].myself.marks)]):
+                return
+        raise build_timeout_error(timeout, [ConvergenceProblem(e, "still marks a slot as migrating") for e in pending])
 
     def reset_replicas(self, states: NodeStates, replicas: Sequence[str]) -> None:
         """Reset replicas to empty, standalone primaries. They keep their node IDs and rejoin later. Raises ValkeyError."""
