@@ -5,9 +5,10 @@
 -- HAProxy closes a connection immediately if no server is up. PgBouncer treats this as a failed login and rejects all queries until a
 -- login succeeds, so applications would see errors during a failover. A queued connection is only delayed until there is a new primary.
 --
--- A server that is marked up may have failed since its last check, so it is selected only after a successful TCP probe. A connection to
--- an unreachable host would otherwise wait for the connect timeout, and if the server is marked down in the meantime, HAProxy 3.0 never
--- closes or redispatches it. A refused probe takes long to fail, because HAProxy retries it three times at one-second intervals
+-- A server that is marked up may have failed since its last check, so it is selected only after it has answered a probe. A login to
+-- a frozen server would otherwise fail when the server is marked down. A connection to an unreachable host would wait for the connect
+-- timeout, and if the server is marked down in the meantime, HAProxy 3.0 never closes or redispatches it.
+-- A refused probe takes long to fail, because HAProxy retries it three times at one-second intervals
 -- (CONN_RETRIES in hlua.c). Probes therefore run as background tasks, and all queued connections share their results.
 --
 -- single: if "single", also wait while more than one server is marked up. After a reload, all servers are marked up until their first
@@ -19,6 +20,10 @@ local LOOKS = { 5, 5, 10, 20 }        -- milliseconds between the first polls
 local INTERVAL = 50                   -- milliseconds between later polls
 local EVERY = 0.1                     -- seconds between probes of a server, and for which a success is valid
 local AT_ONCE = 40                    -- maximum number of concurrent probes per server
+
+local PROBE_TIMEOUT = 5               -- seconds to wait for the response to a probe
+-- PostgreSQL responds to a GSSENCRequest with one byte, and logs nothing if the client then disconnects (manual, "Message Formats").
+local REQUEST = string.pack(">I4I4", 8, 80877104)
 
 local trials = {}  -- probes by address: last start time, last success time and number in progress
 
@@ -42,10 +47,11 @@ end
 
 local function try(trial, address, port)
   local socket = core.tcp()
-  local connected = socket:connect(address, port)
+  socket:settimeout(PROBE_TIMEOUT)
+  local responded = socket:connect(address, port) and socket:send(REQUEST) and socket:receive(1)
   socket:close()
   trial.running = trial.running - 1
-  if connected then
+  if responded then
     trial.succeeded = now()
   end
 end

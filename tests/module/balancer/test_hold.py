@@ -168,6 +168,7 @@ def waits(balancer: Balancer, act: Callable[[], object], front: int = 0) -> floa
     begun = time.monotonic()
     act()
     thread.join()
+    assert found, "the connection failed"
     return time.monotonic() - begun
 
 
@@ -197,6 +198,26 @@ def test_a_primary_that_opens_late_is_used_at_once(balancer: Balancer) -> None:
 def test_another_primary_is_used_although_the_old_one_refuses(balancer: Balancer) -> None:
     def attempt() -> float:
         with contextlib.ExitStack() as stack:
+            old = stack.enter_context(contextlib.ExitStack())
+            old.enter_context(listening(balancer.check_one))
+            balancer.await_up("members", "node1")
+
+            def fail_over() -> None:
+                old.close()
+                stack.enter_context(listening(balancer.two))
+                stack.enter_context(listening(balancer.check_two))
+
+            return waits(balancer, fail_over)
+
+    assert soon(attempt)
+
+
+def test_frozen_primary_gets_no_connection(balancer: Balancer) -> None:
+    """Its kernel accepts connections. A login that was routed to it would fail, and PgBouncer would then reject all clients."""
+
+    def attempt() -> float:
+        with contextlib.ExitStack() as stack:
+            stack.enter_context(socket.create_server(("127.0.0.1", balancer.one)))
             old = stack.enter_context(contextlib.ExitStack())
             old.enter_context(listening(balancer.check_one))
             balancer.await_up("members", "node1")
