@@ -25,6 +25,7 @@ ON_CONVERGED = ON_POSTGRESQL | {
     "valkey-respread",
     "valkey-yield",
 }
+    "vip-probe",
 
 
 def read_versions(host: Host) -> dict[str, str]:

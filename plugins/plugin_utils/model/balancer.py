@@ -174,6 +174,7 @@ def build_haproxy_section(cluster: Cluster, host: ClusterHost) -> Section:
         "sentinel_password": secrets.build_generated_secret_ref("valkey_sentinel_check")
         if host.has_valkey_replication
         else "",
+        "programs": [define_helper(host, "vip-probe")],
         "has_vip_command": bool(settings.haproxy_vip_command),
         # The position of a replica can be one check interval old.
         "delay_limit": delay + profile["inter"] * 2 // 1000 if delay else 0,

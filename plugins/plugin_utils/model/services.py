@@ -150,7 +150,7 @@ SERVICES = {
     "pgbouncer-renew": Service(("balancer",), unit="pgbouncer-renew.service", helpers=("pgbouncer-renew",)),
     "keepalived": Service(
         ("balancer",), lambda host: host.settings.cluster_vip,
-        unit="keepalived.service", list_directories=lambda _host: [], is_oom_protected=True,
+        unit="keepalived.service", list_directories=lambda _host: [], is_oom_protected=True, helpers=("vip-probe",),
     ),
     "pgbackrest": Service(
         ("postgresql", "backup"), lambda host: host.has_pgbackrest, is_reserved_on=lambda host: host.has_repositories,

@@ -24,6 +24,7 @@
         mode: "0600"
         sensitive: true
         only_if: *hook
+    programs: "{{ cluster_plan.haproxy.programs }}"
     absent_paths: "{{ [] if cluster_plan.haproxy.has_vip_command else ['/etc/systemd/system/holdfast-vip.service', '/etc/keepalived/vip-command'] }}"
     units:
       - name: haproxy.service

@@ -22,6 +22,7 @@
 
 - name: remove | Stop HAProxy and delete the configuration
   holdfast.persistence._service:
+    programs: [{name: vip-probe, state: absent}]
     absent_units: [haproxy.service]
     absent_paths:
       - /etc/systemd/system/haproxy.service.d/sandbox.conf

@@ -31,6 +31,7 @@ PACKAGES = {
 }
 # The hosts on which each role's packages are installed. Checks that run on all hosts query Valkey only on Valkey hosts.
 TIERS = {
+    "haproxy": ("balancer",),
     "monitoring": ("exporters", "valkey"),
     "patroni": ("postgresql",),
     "pgbackrest": ("postgresql",),
