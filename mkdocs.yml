@@ -40,6 +40,7 @@ nav:
           - packages.md
           - host_resources.md
           - load_balancers.md
+          - fast_failover.md
           - fencing.md
           - valkey_replication.md
           - change_data_capture.md

@@ -27,11 +27,11 @@ COMMAND = [CALLER, "{host}"]
 
 @pytest.fixture
 def targets(lab: Lab) -> FaultTargets:
-    """The lab's hosts, with the fencing command configured. Each test starts its own power switch."""
+    """The lab's hosts, with the fencing command and without the primary lease. Each test starts its own power switch."""
     targets = lab.fault_targets()
-    if targets.primary().try_shell("systemctl is-active patroni-fencing") != "active":
+    if not targets.primary().try_shell(f"grep {CALLER} /etc/holdfast/patroni-fencing.json"):
         with PowerSwitch(targets):
-            lab.play(PLAYBOOK, patroni_fencing_command=COMMAND)
+            lab.play(PLAYBOOK, patroni_fencing_command=COMMAND, patroni_primary_lease=0)
     targets.await_health(180, spread=False)
     return targets
 
@@ -126,8 +126,8 @@ def test_failover_waits_for_the_leader_lock_if_the_command_fails(lab: Lab, targe
 
 @pytest.mark.shared
 def test_fencing_is_idempotent_and_can_be_disabled(lab: Lab, targets: FaultTargets) -> None:
-    assert lab.play(PLAYBOOK, patroni_fencing_command=COMMAND).changes == {}
-    lab.play(PLAYBOOK, patroni_fencing_command=[])
+    assert lab.play(PLAYBOOK, patroni_fencing_command=COMMAND, patroni_primary_lease=0).changes == {}
+    lab.play(PLAYBOOK, patroni_fencing_command=[], patroni_primary_lease=0)
     for machine in targets.machines.values():
         assert machine.try_shell("systemctl is-active patroni-fencing") != "active"
 

@@ -11,6 +11,7 @@ from testinfra.host import Host
 DIRECTORY = "/usr/local/lib/holdfast/programs"
 ON_POSTGRESQL = {
     "etcd-leader-away",
+    "patroni-fencing",
     "patroni-follow",
     "patroni-guard",
     "patroni-start-check",
@@ -24,8 +25,8 @@ ON_CONVERGED = ON_POSTGRESQL | {
     "pgbouncer-renew",
     "valkey-respread",
     "valkey-yield",
-}
     "vip-probe",
+}
 
 
 def read_versions(host: Host) -> dict[str, str]:

@@ -32,7 +32,7 @@ def test_exposure_table_lists_units() -> None:
 def test_unit_exposure_matches_the_documentation(lab: Lab, unit: str) -> None:
     hosts = [host for host in (*lab.hosts.values(), lab.backup) if has_unit(host, unit)]
     # The lab powers nobody off.
-    assert hosts or unit == "patroni-fencing.service"
+    assert hosts
     for host in hosts:
         reported = host.check_output("systemd-analyze security --no-pager %s", unit)
         assert float(SCORE.findall(reported)[0]) <= TABLE[unit].get(lab.suite, max(TABLE[unit].values())), reported

@@ -8,7 +8,7 @@ import re
 from ..urls import format_uri_host, format_url
 from . import backup, balancer, etcd, patroni, secrets, valkey
 from .cluster import POSTGRESQL_SOCKET_DIR, Cluster, ClusterHost, Section, deduplicate, include_if
-from .services import EXPORTER_OFFSET, SERVICES, define_helper, list_helper_names, list_systemd_units
+from .services import EXPORTER_OFFSET, SERVICES, define_helper, list_systemd_units
 
 UNITS = "/etc/systemd/system"
 VALKEY_PASSWORDS = "/etc/holdfast/valkey-exporter.json"
@@ -142,7 +142,7 @@ def _build_metrics_settings(cluster: Cluster, host: ClusterHost) -> Section:
             "check": check,
             "audit": patroni.build_server_check_options(host),
         }
-    if "patroni-fencing" in list_helper_names(host):
+    if member and host.settings.patroni_fencing_command:
         settings["fencing"] = True
     if host.is_in_group("etcd"):
         settings["etcd"] = {

@@ -159,22 +159,25 @@ def _build_firewall_rules(cluster: Cluster, host: ClusterHost) -> Section:
     addresses = {group: list(cluster.map_host_addresses(host, group).values()) for group in ("all", *GROUPS)}
 
     def match_ports(access: FirewallScope) -> str:
-        return _render_tcp_port_match(one.number for one in ports if one.port.access & access)
+        return _render_port_match(one.number for one in ports if one.port.access & access)
 
     vrrp = "meta l4proto vrrp" if SERVICES["keepalived"].is_enabled(host) else ""
+    udp = _render_port_match((one.number for one in ports if one.port.has_udp), "udp")
+    managed = [settings.cluster_addresses[name] for name in cluster.managed_host_names]
     monitors, management = addresses["monitoring"], settings.host_firewall_management
     databases = [*settings.patroni_application_networks, *settings.patroni_replication_networks]
     always = [
-        ([settings.cluster_addresses[name] for name in cluster.managed_host_names], match_ports(FirewallScope.MEMBERS)),
+        (managed, match_ports(FirewallScope.MEMBERS)),
+        (managed, udp),
         (addresses["valkey"], match_ports(FirewallScope.VALKEY)),
         (addresses["balancer"], vrrp),
         *include_if(
             host.is_monitored, ([*monitors, *settings.monitoring_scrapers], match_ports(FirewallScope.SCRAPERS))
         ),
-        *((entry["networks"], _render_tcp_port_match([entry["port"]])) for entry in settings.host_firewall_open),
+        *((entry["networks"], _render_port_match([entry["port"]])) for entry in settings.host_firewall_open),
     ]
     with_firewall = [
-        (management, _render_tcp_port_match(_list_management_ports(host))),
+        (management, _render_port_match(_list_management_ports(host))),
         (addresses["all"], match_ports(FirewallScope.INVENTORY | FirewallScope.CLIENTS)),
         (settings.host_firewall_clients, match_ports(FirewallScope.CLIENTS)),
         *include_if(host.is_monitored, ([*monitors, *management], match_ports(FirewallScope.OPERATORS))),
@@ -184,13 +187,15 @@ def _build_firewall_rules(cluster: Cluster, host: ClusterHost) -> Section:
     return {
         "accepted": [rule for pair in always for rule in _render_accept_rules(*pair)],
         "accepted_by_firewall": [rule for pair in with_firewall for rule in _render_accept_rules(*pair)],
-        "dropped": [f"{one} drop" for one in (match_ports(FirewallScope.MEMBERS | FirewallScope.VALKEY), vrrp) if one],
+        "dropped": [
+            f"{one} drop" for one in (match_ports(FirewallScope.MEMBERS | FirewallScope.VALKEY), udp, vrrp) if one
+        ],
     }
 
 
-def _render_tcp_port_match(ports: Iterable[int]) -> str:
+def _render_port_match(ports: Iterable[int], protocol: str = "tcp") -> str:
     listed = ", ".join(map(str, sorted(set(ports))))
-    return f"tcp dport {{ {listed} }}" if listed else ""
+    return f"{protocol} dport {{ {listed} }}" if listed else ""
 
 
 def _render_accept_rules(networks: Iterable[str], match: str) -> Iterator[str]:

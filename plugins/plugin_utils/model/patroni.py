@@ -445,6 +445,11 @@ def _define_helpers(cluster: Cluster, host: ClusterHost) -> list[Section]:
         "ports": deduplicate([host.ports["patroni"], port, 22, settings.ssh_port]),
         # Do not trust addresses from the DCS when choosing which machine to power off.
         "members": cluster.map_host_addresses(host, "postgresql"),
+        "lease": float(settings.patroni_primary_lease),
+        "name": host.name,
+        "data_dir": settings.patroni_data_dir,
+        "postgresql_port": port,
+        "patroni_port": host.ports["patroni"],
     }
     # Transferring etcd leadership requires the etcd root user, which root on a member's host could create anyway.
     root_password = {"path": "/etc/holdfast/etcd-root-password", "mode": "0600", "sensitive": True}

@@ -45,6 +45,7 @@ class PortDefinition(NamedTuple):
     """A TCP port. Its number is cluster_port_NAME, the port of each Valkey instance plus `offset`, or the result of `select`.
 
     If tls_label is set, the certificate that the port presents is checked and reported under that label.
+    If has_udp is set, the managed hosts also exchange UDP datagrams on the same port number.
     """
 
     name: str
@@ -52,6 +53,7 @@ class PortDefinition(NamedTuple):
     tls_label: str = ""
     offset: int | None = None
     select: Callable[[ClusterHost], int] | None = None
+    has_udp: bool = False
 
 
 class Service(NamedTuple):
@@ -116,14 +118,16 @@ SERVICES = {
     "patroni": Service(
         ("postgresql",), process="patroni", certificate="postgresql", unit="patroni.service",
         list_directories=lambda host: [host.settings.patroni_data_dir, *include_if(host.wal_dir, host.wal_dir)],
-        ports=(PortDefinition("patroni", FirewallScope.MEMBERS | FirewallScope.SCRAPERS, "Patroni"),),
+        ports=(PortDefinition("patroni", FirewallScope.MEMBERS | FirewallScope.SCRAPERS, "Patroni", has_udp=True),),
     ),
     "etcd-leader-away": _define_agent_service(
         "etcd-leader-away", lambda host: host.is_in_group("etcd") and host.settings.patroni_move_etcd_leader, "path"
     ),
     "patroni-follow": _define_agent_service("patroni-follow", lambda host: host.settings.patroni_repoint_replicas),
     "patroni-guard": _define_agent_service("patroni-guard", lambda host: host.settings.patroni_guard),
-    "patroni-fencing": _define_agent_service("patroni-fencing", lambda host: host.settings.patroni_fencing_command),
+    "patroni-fencing": _define_agent_service(
+        "patroni-fencing", lambda host: host.settings.patroni_primary_lease or host.settings.patroni_fencing_command
+    ),
     "patroni-start-check": Service(("postgresql",), helpers=("patroni-start-check",)),
     "haproxy": Service(
         ("balancer",), process="haproxy", certificate="haproxy",

@@ -89,6 +89,10 @@ def _get_patroni_timing(settings: Settings) -> str:
     return settings.patroni_timing
 
 
+def _compute_primary_lease(settings: Settings) -> float:
+    return 3.0 if settings.patroni_timing == "fast" else 0.0
+
+
 def _compute_failover_seconds(profile: str) -> int:
     timing = role_specs.load_timing_profiles().get(profile, {}).get("patroni", {})
     return timing.get("ttl", 0) + timing.get("loop_wait", 0)
@@ -278,6 +282,7 @@ class PostgresqlSettings:
     patroni_memory = RoleVariable[int]()
     patroni_move_etcd_leader = RoleVariable[bool]()
     patroni_parameters = RoleVariable[Document](FreeFormMapping(g.FILE_PARAMETER, g.VALUE), is_cluster_wide=True)
+    patroni_primary_lease = RoleVariable[float](compute=_compute_primary_lease)
     patroni_query_statistics = RoleVariable[bool](is_cluster_wide=True)
     patroni_replication_networks = RoleVariable[list[str]]([g.NETWORK])
     patroni_repoint_replicas = RoleVariable[bool]()

@@ -16,6 +16,7 @@ from .rule import Problem, host_rule, rule
 
 # Patroni silently raises lower values to these minimums (see the dynamic configuration validators in patroni/config.py).
 MINIMUM = {"ttl": 20, "loop_wait": 1, "retry_timeout": 3}
+MINIMUM_LEASE = 2
 
 
 def find_patroni_timeout_errors(timing: Document) -> list[tuple[str, str, str]]:
@@ -56,6 +57,21 @@ def check_patroni_timeouts(host: ClusterHost) -> Iterator[Problem]:
     for name, found, allowed in find_patroni_timeout_errors(get_declared_timeouts(host)):
         remedy = "Correct the value or use the profile defaults. Patroni silently overrides invalid values."
         yield Problem(f"{name} of patroni_timing {profile}", found, allowed, remedy, rule="timing_range")
+
+
+@host_rule("primary_lease", groups=["postgresql"])
+def check_primary_lease(host: ClusterHost) -> Iterator[Problem]:
+    """Reject a lease that a few lost packets would expire, or that would outlast the leader lock."""
+    if host.settings.patroni_timing not in role_specs.load_timing_profiles():
+        return
+    seconds, ttl = host.settings.patroni_primary_lease, to_integer(get_declared_timeouts(host)["ttl"]) or 0
+    if seconds and ttl >= MINIMUM["ttl"] and not MINIMUM_LEASE <= seconds <= ttl / 2:
+        yield Problem(
+            subject="patroni_primary_lease",
+            found=f"{seconds:g} seconds",
+            allowed=f"{MINIMUM_LEASE} to {ttl / 2:g} seconds (half of ttl), or 0",
+            remedy="Choose a value in this range, or set it to 0 to disable fast failover.",
+        )
 
 
 @rule("cluster_wide")

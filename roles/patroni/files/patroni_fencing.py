@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Power off an unresponsive primary, so that failover does not have to wait for the leader lock to expire.
+"""Fence an unresponsive primary, so that failover does not have to wait for the leader lock to expire.
 
-This agent runs on every member and votes in etcd when the leader's host stops responding. Once a majority of the other members agree, one
-of them runs the configured fencing command. The leader lock is released only if the command succeeds and the host is still unreachable.
+This agent runs on every member. With a primary lease, the primary stops itself when the replicas no longer renew it (see fast_failover).
+
+With a fencing command, the agent votes in etcd when the leader's host stops responding. Once a majority of the other members agree, one
+of them runs the command. The leader lock is released only if the command succeeds and the host is still unreachable.
 In all other cases, Patroni waits for the lock to expire as usual.
 """
 
@@ -11,11 +13,13 @@ from __future__ import annotations
 import contextlib
 import errno
 import math
+import os
 import selectors
 import signal
 import socket
 import subprocess
 import sys
+import threading
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -24,6 +28,10 @@ from typing import Any
 import yaml
 from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.client import EtcdError, retry_transient_errors
 from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.keys import Keyspace
+from ansible_collections.holdfast.persistence.plugins.module_utils.fast_failover.lease_agent import LeaseAgent
+from ansible_collections.holdfast.persistence.plugins.module_utils.fast_failover.local_member import (
+    ROUTE_PROTOCOL,
+)
 from ansible_collections.holdfast.persistence.plugins.module_utils.host.agents.json_files import read_json
 from ansible_collections.holdfast.persistence.plugins.module_utils.host.agents.retries import call_and_log_errors
 from ansible_collections.holdfast.persistence.plugins.module_utils.host.polling import Deadline, poll
@@ -37,8 +45,6 @@ REQUEST_SECONDS = 1.0
 REVOKE_SECONDS = 20.0
 VOTE_SECONDS = 5
 ELECTION_SECONDS = 5.0
-# Protocol number that marks this agent's routes. It is unassigned in /etc/iproute2/rt_protos.
-ROUTE_PROTOCOL = "199"
 # Additional time for which a failed fencing attempt blocks other members from retrying.
 RETRY_BLOCK_SECONDS = 60
 REACHABLE_ERRNOS = (0, errno.ECONNREFUSED, errno.ECONNRESET)
@@ -224,10 +230,8 @@ class FencingAgent:
         return done.returncode, f"Command output: {lines[-1][:200]}" if lines else ""
 
 
-def main() -> int:
-    """Run until terminated."""
-    settings = read_json(SETTINGS)
-    signal.signal(signal.SIGTERM, lambda _signal, _frame: sys.exit(0))
+def run_power_fencing(settings: dict[str, Any]) -> None:
+    """Monitor the leader until terminated."""
     for family in ("-4", "-6"):
         # Remove any routes left by a previous instance that was killed.
         run_ip_command(family, "route", "flush")
@@ -237,4 +241,25 @@ def main() -> int:
         last_error = call_and_log_errors(
             fence.run_cycle, (EtcdError, PatroniError, OSError), "fencing cycle failed", last_error
         )
+
+
+def exit_after_thread_failure(failure: threading.ExceptHookArgs) -> None:
+    """End the process, so that systemd restarts it. A lease that only some threads maintain would stop a healthy primary."""
+    threading.__excepthook__(failure)
+    os._exit(1)
+
+
+def main() -> int:
+    """Run until terminated."""
+    settings = read_json(SETTINGS)
+    signal.signal(signal.SIGTERM, lambda _signal, _frame: sys.exit(0))
+    threading.excepthook = exit_after_thread_failure
+    with contextlib.ExitStack() as stack:
+        if settings["lease"]:
+            lease_agent = LeaseAgent(settings, os.path.join(os.environ["RUNTIME_DIRECTORY"], "status.json"))
+            stack.callback(lease_agent.stop)
+            lease_agent.start()
+        if settings["command"]:
+            run_power_fencing(settings)
+        signal.pause()
     return 0

@@ -114,13 +114,21 @@ argument_specs:
           - If the member is stopped repeatedly within an hour, the delay doubles each time.
         type: float
         default: 30
+      patroni_primary_lease:
+        description:
+          - Duration, in seconds, of the lease that the replicas grant to the primary. A primary that cannot renew it stops PostgreSQL, and the
+            replicas release the leader lock instead of waiting for it to expire (C(ttl)).
+          - A primary whose host or network stalls for longer than the lease fails over.
+          - Requires synchronous replication, two running replicas, and UDP between the members on Patroni's port number.
+          - The minimum is 2, and V(0) disables fast failover. Defaults to 3 if O(patroni_timing) is V(fast), and to 0 otherwise.
+        type: float
       patroni_fencing_command:
         description:
           - Command and arguments that power off a host through IPMI, Redfish or a switched PDU. V({host}) is replaced with the member name and
             V({address}) with its address. The command runs as root and must exit with 0 only after confirming that the power is off.
           - If the primary's host becomes unreachable, another member runs the fencing command. If the command succeeds, the leader lock is released so that a
             replica can be promoted within seconds.
-          - An empty list disables fencing. Without fencing, failover after a host failure must wait for the leader lock to expire (C(ttl)).
+          - An empty list disables power fencing. Unlike O(patroni_primary_lease), it also works with asynchronous replication or a single replica.
         type: list
         elements: str
         default: []

@@ -43,3 +43,16 @@ def test_watch_ends_when_the_server_stops(etcd: EtcdCluster) -> None:
         assert list(changes) == []
     with pytest.raises(UnreachableError), keys.watch("leader", 30):
         pass
+
+
+def test_commit_applies_all_changes_or_none(etcd: EtcdCluster) -> None:
+    etcd.bootstrap(["a"])
+    keys = Keyspace(EtcdClient(etcd.connection), "/service/lab/")
+    revision = keys.commit({"leader": 0}, {"leader": KeyEntry("node1"), "sync": KeyEntry("node2")})
+    assert {entry.revision for entry in keys.get_by_prefix("").values()} == {revision}
+    changes = {"leader": None, "sync": KeyEntry("node2")}
+    with keys.watch_names(15) as names:
+        assert not keys.commit({"leader": revision, "sync": revision - 1}, changes)
+        assert keys.commit({"leader": revision, "sync": revision}, changes) > revision
+        assert [next(names), next(names)] == ["leader", "sync"]
+    assert keys.get_by_prefix("") == {"sync": KeyEntry("node2")}

@@ -39,7 +39,16 @@ from support.faults.verdicts import evaluate, measure_max_staleness
 SETTLE = 1.0
 # Seconds to wait for the lab to become healthy or for its Valkey primaries to be rebalanced.
 READY = 180.0
-UNITS = ("etcd", "patroni", "haproxy", "pgbouncer", "keepalived", "valkey-server@*", "valkey-respread")
+UNITS = (
+    "etcd",
+    "patroni",
+    "patroni-fencing",
+    "haproxy",
+    "pgbouncer",
+    "keepalived",
+    "valkey-server@*",
+    "valkey-respread",
+)
 
 
 @dataclass

@@ -26,6 +26,7 @@ class HostStatus:
 
     etcd: bool | None = None
     postgresql: Mapping[str, Any] = field(default_factory=dict)
+    lease: Mapping[str, Any] = field(default_factory=dict)
     services: frozenset[str] = frozenset()
     addresses: frozenset[str] = frozenset()
     instances: tuple[ValkeyInstance, ...] = ()
@@ -45,6 +46,7 @@ def parse(text: str) -> HostStatus:
     return HostStatus(
         etcd=None if facts.get("etcd", "unasked") == "unasked" else facts["etcd"] == "ok",
         postgresql=json.loads(facts.get("postgresql") or "{}"),
+        lease=json.loads(facts.get("lease") or "{}"),
         services=frozenset(facts.get("services", "").split()),
         addresses=frozenset(facts.get("addresses", "").split()),
         instances=tuple(instances),
@@ -73,7 +75,11 @@ def find_problem(inspections: Mapping[str, HostStatus | None], vip: str, spread:
         return f"{', '.join(absent)} cannot be asked"
     present = {name: inspect for name, inspect in inspections.items() if inspect is not None}
     found = (
-        _check_etcd(present) or _check_postgresql(present) or _check_balancers(present, vip) or _check_valkey(present)
+        _check_etcd(present)
+        or _check_postgresql(present)
+        or _check_balancers(present, vip)
+        or _check_valkey(present)
+        or _check_lease(present)
     )
     return found or (find_majority_host(present) if spread else "")
 
@@ -92,6 +98,11 @@ def _check_postgresql(inspections: Mapping[str, HostStatus]) -> str:
         return f"{len(primaries)} primaries"
     have, want = primaries[0]["standbys"], len(inspections) - 1
     return "" if have == want else f"{have} of {want} replicas count for commits"
+
+
+def _check_lease(inspections: Mapping[str, HostStatus]) -> str:
+    blocker = next(inspect.lease.get("blocker") for inspect in inspections.values() if inspect.postgresql["primary"])
+    return f"the primary holds no lease: {blocker}" if blocker else ""
 
 
 def _check_balancers(inspections: Mapping[str, HostStatus], vip: str) -> str:

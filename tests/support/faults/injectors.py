@@ -18,7 +18,7 @@ ETCD_PORTS = "2379,2380"
 ASIDE = "/run/holdfast-faults"
 FAKED = "/run/holdfast-clock"
 # The units that run with a fake clock. PostgreSQL inherits it from Patroni.
-CLOCKED = ("patroni", "patroni-guard")
+CLOCKED = ("patroni", "patroni-guard", "patroni-fencing")
 
 
 @dataclass(frozen=True)
@@ -252,6 +252,11 @@ def drop_some_packets(lab: FaultTargets) -> InjectedFault:
     return _insert_drop_rules(
         machine, [f"OUTPUT -d {address} {chance}" for address in _list_peer_addresses(lab, machine)]
     )
+
+
+def drop_incoming_packets(machine: Machine, share: float) -> InjectedFault:
+    """Drop a random share of the packets that a host receives."""
+    return _insert_drop_rules(machine, [f"INPUT -i eth0 -m statistic --mode random --probability {share}"])
 
 
 def limit_bandwidth(lab: FaultTargets) -> InjectedFault:

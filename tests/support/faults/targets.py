@@ -35,6 +35,7 @@ if [ "$ASK_ETCD" ]; then
 fi
 echo postgresql $(timeout 5 {psql} -c "{query}" 2>/dev/null)
 echo services $(systemctl is-active pgbouncer haproxy keepalived | sort -u)
+echo lease $(cat /run/patroni-fencing/status.json 2>/dev/null)
 echo addresses $(ip -4 -o address show | sed 's/.*inet //; s,/.*,,')
 for port in $(ls /var/lib/valkey | grep -x '[0-9]*'); do
   answers=$(printf 'CLUSTER INFO\nINFO replication\nCLUSTER NODES\n' |

@@ -23,8 +23,9 @@ SHARDS = tuple(f"valkey plain {shard}" for shard in range(valkey_clients.SHARDS)
 TIMEOUT = 8.0
 # Automatic recovery is considered to have failed after this many seconds. Shorter recovery times are only reported.
 RECOVERY_LIMIT = 300.0
-# The limit in docs/guarantees.md for a failover without fencing.
+# The limits in docs/guarantees.md for a failover that waits for the leader lock, and for one that does not.
 FAILOVER_LIMIT = 90.0
+FAST_FAILOVER_LIMIT = 15.0
 
 
 def run_trial(lab: FaultTargets, fault: Fault, history: History) -> Trial:

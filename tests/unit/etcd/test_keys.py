@@ -64,10 +64,10 @@ def test_listed_keys_are_relative_to_the_prefix() -> None:
 
 @pytest.mark.parametrize("there", [True, False])
 def test_key_is_created_only_if_absent(there: bool) -> None:
-    gateway = FakeGateway(txn={} if there else {"succeeded": True})
+    gateway = FakeGateway(txn={} if there else {"succeeded": True, "header": {"revision": "9"}})
     assert create_keyspace(gateway).create("guard/out", "node1", "77") is not there
     body = gateway.asked[0][1]
-    assert body["compare"][0]["create_revision"] == "0"
+    assert body["compare"][0]["mod_revision"] == "0"
     assert body["success"][0]["request_put"]["lease"] == "77"
 
 

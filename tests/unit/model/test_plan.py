@@ -140,8 +140,12 @@ def test_firewall_admits_each_source_only_to_its_ports() -> None:
     assert ports("198.51.100.4") == {2379, 7000, 8008, 9100, 9187, 27001, 27002}
     assert ports(plans.ADDRESSES["shop1"]) == clients | {5432, 7000}
     assert [rule for rule in rules if "vrrp" in rule] == ["ip saddr { 192.0.2.1, 192.0.2.2 } meta l4proto vrrp accept"]
+    [heartbeats] = [rule for rule in rules if "udp" in rule]
+    assert heartbeats.endswith(" udp dport { 8008 } accept")
+    assert plans.ADDRESSES["db1"] in heartbeats and plans.ADDRESSES["shop1"] not in heartbeats
     assert host["dropped"] == [
         "tcp dport { 2379, 2380, 8008, 8432, 15432, 17001, 17002 } drop",
+        "udp dport { 8008 } drop",
         "meta l4proto vrrp drop",
     ]
 

@@ -297,6 +297,12 @@ class TestTimings:
     def test_values_at_the_edge_pass(self, sample):
         assert sample.variables(patroni_dynamic_config={"ttl": 20, "loop_wait": 10, "retry_timeout": 5}).rules() == []
 
+    @pytest.mark.parametrize(
+        ("seconds", "is_valid"), [(0, True), (2, True), (10, True), (-1, False), (1.9, False), (11, False)]
+    )
+    def test_primary_lease(self, sample, seconds, is_valid):
+        assert sample.variables(patroni_primary_lease=seconds).rules() == ([] if is_valid else ["primary_lease"])
+
     def test_unknown_profile(self, sample):
         problem = sample.variables(patroni_timing="faster").only("timing_profile")
         assert problem.allowed == "fast, standard, patient"

@@ -137,6 +137,7 @@ def _summarize_host(
         "lacks_firewall": bool(result.get("lacks_firewall")),
         "missing_mounts": list(result.get("missing_mounts", [])),
         "watchdog": result.get("watchdog", ""),
+        "lease": dict(result.get("lease", {})),
         "reboot": list(result.get("reboot", [])),
         "served": dict((tls_probe.get("result") or {}).get("problems", {})),
         "addresses": list(result.get("addresses", [])),

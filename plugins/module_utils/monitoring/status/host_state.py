@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 from collections.abc import Mapping
 from typing import Any
@@ -15,6 +16,8 @@ from ...host.progress import progress_file
 from ...host.progress.estimate import progress_to_dict
 from . import host_inspection, unfinished_operations
 
+# The fencing agent keeps this file while it runs with a primary lease.
+LEASE_STATUS = "/run/patroni-fencing/status.json"
 ARGUMENTS: dict[str, Any] = {
     "units": {"type": "list", "elements": "str", "default": []},
     "held": {"type": "bool", "default": False},
@@ -34,6 +37,7 @@ def gather_host_state(options: Mapping[str, Any]) -> dict[str, Any]:
         "lacks_firewall": host_inspection.is_firewall_unloaded(run),
         "missing_mounts": mounts.find_missing_mounts(),
         "watchdog": _read_watchdog_state(options["watchdog"]) if options["watchdog"] else "",
+        "lease": json.loads(read_text(LEASE_STATUS) or "{}"),
         "reboot": reboot.list_reboot_reasons(),
         "authorities": host_inspection.read_ca_digests(os.path.join(directory, "ca.crt")),
         "client_authorities": host_inspection.read_ca_digests(os.path.join(directory, "both-ca.crt")),

@@ -26,7 +26,7 @@ def render_status(model: StatusData) -> list[str]:
         _format_header(model),
         _format_running_operations(model["hosts"]),
         _format_hosts(model["hosts"]),
-        _format_patroni_section(model["patroni"]),
+        _format_patroni_section(model["patroni"], model["hosts"]),
         _format_postgresql_settings(model["asked"]),
         _format_etcd_section(model["etcd"]),
         _format_haproxy_section(model["routing"], model["asked"]),
@@ -102,7 +102,7 @@ def _format_host_row(host: StatusData) -> tuple[str, ...]:
     return host["name"], host["address"], services, certificates
 
 
-def _format_patroni_section(patroni: StatusData | None) -> list[str]:
+def _format_patroni_section(patroni: StatusData | None, hosts: Sequence[StatusData]) -> list[str]:
     if patroni is None:
         return []
     if not patroni["members"]:
@@ -129,9 +129,27 @@ def _format_patroni_section(patroni: StatusData | None) -> list[str]:
     return [
         title,
         *format_table(("member", "role", "state", "timeline", "lag", "note"), rows),
+        *(
+            f"  {_format_failover_mode(host)}"
+            for host in hosts
+            if host["name"] == patroni["leader"] and not host["error"]
+        ),
         *history,
         *_format_errors(patroni),
     ]
+
+
+def _format_failover_mode(leader: StatusData) -> str:
+    """Say whether the loss of the leader's host would be handled by the primary lease, or why not."""
+    if lease := leader.get("lease"):
+        blocker = lease["blocker"]
+    elif any(unit["name"] == "patroni-fencing.service" and unit["state"] != "active" for unit in leader["units"]):
+        blocker = f"patroni-fencing is not running on {leader['name']}"
+    else:
+        blocker = "patroni_primary_lease is 0"
+    return (
+        f"fast failover: OFF ({blocker})" if blocker else f"fast failover: on, lease {leader['lease']['seconds']:g} s"
+    )
 
 
 def _format_member_status_note(member: StatusData, copied: StatusData | None) -> str:

@@ -144,6 +144,23 @@ def assert_golden(text):
     return textwrap.dedent(text).lstrip("\n")
 
 
+@pytest.mark.parametrize(
+    ("state", "line"),
+    [
+        ({"lease": {"seconds": 3.0, "blocker": ""}}, "on, lease 3 s"),
+        ({"lease": {"seconds": 3.0, "blocker": "Patroni is paused"}}, "OFF (Patroni is paused)"),
+        (
+            {"units": [{"name": "patroni-fencing.service", "state": "failed"}]},
+            "OFF (patroni-fencing is not running on node1)",
+        ),
+    ],
+)
+def test_status_says_whether_fast_failover_applies(state, line):
+    model = build()
+    model["hosts"][0] |= state
+    assert f"  fast failover: {line}" in terminal.render_status(model)
+
+
 def test_healthy_cluster_output():
     assert render_screen(terminal.render_status(build())) == assert_golden("""
         lab: 2 hosts, timing profile fast, virtual IP 198.18.7.100 on node1  (2026-11-23 00:20:00 UTC)
@@ -157,6 +174,7 @@ def test_healthy_cluster_output():
           member  role            state      timeline      lag  note
           node1   leader          running           3
           node2   quorum standby  streaming         3  1.5 KiB
+          fast failover: OFF (patroni_primary_lease is 0)
 
         ETCD  leader node2, 2 of 2 healthy
           member  role      health   version  database

@@ -1,0 +1,138 @@
+# SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
+"""What the lease protocol does on a member's host: kill PostgreSQL, probe a peer, and block the connections to one."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import signal
+import socket
+import sys
+from collections.abc import Mapping
+from typing import Any
+
+from ..errors import OperationError
+from ..host.files.content import read_text
+from ..host.polling import Deadline
+from ..host.process import run
+from ..postgresql.client import SqlClient
+
+# Marks the fencing agent's routes and routing rules. The number is unassigned in /etc/iproute2/rt_protos.
+ROUTE_PROTOCOL = "199"
+COMMAND_SECONDS = 10
+# A new attempt recovers from a lost packet sooner than TCP's retransmission does.
+CONNECT_SECONDS = 0.5
+UPSTREAM_QUERY = """
+SELECT NOT pg_is_in_recovery() OR EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming' AND sender_host <> %s)"""
+
+
+def log(text: str) -> None:
+    """Write a line to the journal."""
+    sys.stderr.write(f"{text}\n")
+
+
+def read_process_stat(process: str) -> tuple[str, str]:
+    """Return a process's name and its parent's PID (proc_pid_stat(5)), or empty strings if it has exited."""
+    try:
+        with open(f"/proc/{process}/stat", encoding="utf-8", errors="replace") as stream:
+            name, _parenthesis, fields = stream.read().partition("(")[2].rpartition(")")
+    except OSError:
+        return "", ""
+    return name, fields.split()[1]
+
+
+def probe_server(address: str, port: int, seconds: float) -> bool:
+    """Return whether a PostgreSQL server or its host responds. False is returned only after `seconds`.
+
+    The kernel of a frozen host can accept a connection, so this waits for the server to close it, which the server does not log.
+    """
+    deadline = Deadline(max(seconds, CONNECT_SECONDS))
+    while not deadline.is_expired:
+        attempt = Deadline(min(CONNECT_SECONDS, deadline.remaining))
+        try:
+            with socket.create_connection((address, port), attempt.remaining + 0.01) as link:
+                link.shutdown(socket.SHUT_WR)
+                link.settimeout(deadline.remaining + 0.01)
+                link.recv(1)
+        except (ConnectionRefusedError, ConnectionResetError):
+            return True
+        except OSError:
+            # Errors such as "no route to host" come from the network, not from the host.
+            attempt.wait_to_retry(attempt.remaining)
+        else:
+            return True
+    return False
+
+
+class LocalMember:
+    """This host's member. Methods raise OSError and subprocess.TimeoutExpired.
+
+    `settings` has the member's `name` and `data_dir`, the `postgresql_port` and `patroni_port`, and the host of each of the `members`.
+    """
+
+    def __init__(self, settings: Mapping[str, Any]) -> None:
+        self._settings = settings
+        self.name: str = settings["name"]
+        self.family = socket.AF_INET6 if ":" in settings["members"][self.name] else socket.AF_INET
+        # The IP addresses of the other members, own family first. They are cached so that no lookup can delay a failover.
+        self.peers: dict[str, list[str]] = {}
+        self.has_blocked_peers = False
+
+    def resolve_peers(self) -> None:
+        """Update `peers`. A name that cannot be resolved keeps its previous addresses."""
+        for name, host in self._settings["members"].items():
+            if name != self.name:
+                with contextlib.suppress(socket.gaierror):
+                    found = socket.getaddrinfo(host, None, type=socket.SOCK_STREAM)
+                    found.sort(key=lambda entry: entry[0] != self.family)
+                    self.peers = {**self.peers, name: list(dict.fromkeys(str(entry[4][0]) for entry in found))}
+
+    def kill_postgresql(self) -> None:
+        """Kill the postmaster and its children. Unlike an immediate shutdown, this does not depend on a working postmaster."""
+        postmaster = read_text(os.path.join(self._settings["data_dir"], "postmaster.pid")).partition("\n")[0]
+        if not postmaster.isdigit() or read_process_stat(postmaster)[0] != "postgres":
+            return
+        # A stopped postmaster starts no further backends.
+        self._send_signal(postmaster, signal.SIGSTOP)
+        children = [name for name in os.listdir("/proc") if name.isdigit() and read_process_stat(name)[1] == postmaster]
+        for process in (*children, postmaster):
+            self._send_signal(process, signal.SIGKILL)
+
+    @staticmethod
+    def _send_signal(process: str, number: int) -> None:
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(int(process), number)
+
+    def probe_peer(self, name: str, seconds: float) -> bool:
+        """Return whether a member's PostgreSQL server or host responds. False is returned only after `seconds`."""
+        return probe_server(self.peers[name][0], self._settings["postgresql_port"], seconds)
+
+    def block_peer(self, name: str) -> None:
+        """Make connections from this host to a member's PostgreSQL and Patroni fail.
+
+        The first stops WAL acknowledgments. The second saves the two seconds for which Patroni would wait for the former leader.
+        """
+        self.has_blocked_peers = True
+        for address in self.peers[name]:
+            for port in (self._settings["postgresql_port"], self._settings["patroni_port"]):
+                rule = ("to", address, "ipproto", "tcp", "dport", str(port), "unreachable", "protocol", ROUTE_PROTOCOL)
+                run("ip", "-6" if ":" in address else "-4", "rule", "add", *rule, seconds=COMMAND_SECONDS)
+            # An open connection may have cached its route. Closing it also tells HAProxy's clients to reconnect.
+            host = f"[{address}]" if ":" in address else address
+            run("ss", "--kill", "--tcp", "dst", f"{host}:{self._settings['postgresql_port']}", seconds=COMMAND_SECONDS)
+
+    def unblock_peers(self) -> None:
+        """Remove the rules that block_peer() has added, also in an earlier process."""
+        for family in ("-4", "-6") if os.path.exists("/proc/net/if_inet6") else ("-4",):
+            run("ip", family, "rule", "flush", "protocol", ROUTE_PROTOCOL, seconds=COMMAND_SECONDS)
+        self.has_blocked_peers = False
+
+    def has_left_upstream(self, name: str) -> bool:
+        """Return whether the local server has been promoted, or streams from a member other than the named one."""
+        client = SqlClient(port=self._settings["postgresql_port"], connect_timeout=2, timeout=2)
+        try:
+            with client.connect() as connection:
+                return bool(connection.fetch_value(UPSTREAM_QUERY, self._settings["members"].get(name, "")))
+        except OperationError:
+            # A server that is starting may still be configured to stream from that member.
+            return False
