@@ -120,7 +120,7 @@ record: bootstrap ## Record the running lab's host probes for the unit tests
 	@PYTHONPATH=.link:tests python -m support.record_probes
 
 faults: bootstrap ## Inject faults into the running lab and verify every acknowledged write (ARGS=--help)
-	@PYTHONPATH=tests python -m support.faults.campaign $(ARGS)
+	@PYTHONPATH=.link:tests python -m support.faults.campaign $(ARGS)
 
 bench: bootstrap ## Run one benchmark (BENCH=NAME, ARGS=--help)
 	$(if $(filter $(BENCH),$(BENCHMARKS)),,$(error BENCH is '$(BENCH)'. Set it to one of: $(BENCHMARKS)))

@@ -10,7 +10,14 @@ from dataclasses import dataclass
 from itertools import pairwise
 from typing import Any
 
+from ansible_collections.holdfast.persistence.plugins.module_utils.failover_drill import checker as drill_checker
+
 from support.faults.history import Operation, Outcome, Probe
+
+# failover_drill.yml uses the same functions, so that its figures are comparable with those of the fault tests.
+find_longest_gap = drill_checker.find_longest_gap
+get_availability_unit = drill_checker.get_availability_unit
+has_served_all = drill_checker.has_served_all
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,12 +48,11 @@ def check_set(writes: Iterable[Operation], final: Iterable[Any], workload: str =
 
     Acknowledged values must be present. Values that definitely failed or were never written must be absent.
     """
-    found = set(final)
+    found, writes = set(final), list(writes)
     outcomes = {write.value: write.outcome for write in writes}
     violations = [
-        Violation("lost", workload, f"{value} was acknowledged and is not there")
-        for value, outcome in outcomes.items()
-        if outcome is Outcome.ACKNOWLEDGED and value not in found
+        Violation("lost", workload, f"{write.value} was acknowledged and is not there")
+        for write in drill_checker.find_lost_writes(writes, found)
     ]
     for value in sorted(found, key=str):
         outcome = outcomes.get(value)
@@ -237,23 +243,6 @@ def count_errors_by_state(operations: Iterable[Operation]) -> Counter[str]:
     return Counter(o.state or "none" for o in operations if o.problem or o.state)
 
 
-def has_served_all(operations: Sequence[Operation], parts: Iterable[str], since: float) -> bool:
-    """Return whether every route or shard in `parts` (see part_of) acknowledged a write that started after `since`."""
-    missing = set(parts)
-    for operation in reversed(operations):
-        # Operations are recorded on completion, so the remaining ones ended even earlier.
-        if not missing or operation.end < since:
-            break
-        if operation.acknowledged and operation.kind == "write" and operation.start > since:
-            missing.discard(get_availability_unit(operation))
-    return not missing
-
-
-def get_availability_unit(operation: Operation) -> str:
-    """Return the operation's unit of availability: its route and, for Valkey Cluster, the key's shard."""
-    return f"{operation.route} {operation.shard}" if operation.shard >= 0 else operation.route
-
-
 def find_takeover_time(probes: Sequence[Probe], target: str, since: float) -> float | None:
     """Return the first time after `since` that a probe found a writable server outside `target`, or None."""
     found = None
@@ -277,21 +266,6 @@ def find_outages(operations: Iterable[Operation], threshold: float = 1.0) -> lis
         for earlier, later in pairwise(sorted(times))
         if later - earlier > threshold
     ]
-
-
-def find_longest_gap(operations: Iterable[Operation], start: float, end: float) -> float:
-    """Return the longest gap between acknowledgments that overlaps the window, on the worst-affected route or shard."""
-    parts: dict[str, list[Operation]] = defaultdict(list)
-    for operation in sorted(operations, key=lambda o: o.end):
-        parts[get_availability_unit(operation)].append(operation)
-    gaps = [
-        later - earlier
-        for attempts in parts.values()
-        # The last attempt ends an outage that is still in progress.
-        for earlier, later in pairwise(o.end for o in attempts if o.acknowledged or o is attempts[-1])
-        if later > start and earlier < end
-    ]
-    return max(gaps, default=max(0.0, end - start))
 
 
 def count_errors(operations: Iterable[Operation]) -> Counter[str]:

@@ -6,55 +6,11 @@ from __future__ import annotations
 import json
 from collections.abc import Iterable, Iterator
 from dataclasses import asdict, dataclass
-from enum import StrEnum
 from pathlib import Path
-from typing import Any
 
+from ansible_collections.holdfast.persistence.plugins.module_utils.failover_drill.checker import Operation, Outcome
 
-class Outcome(StrEnum):
-    """The outcome of an operation from the client's perspective.
-
-    ACKNOWLEDGED: applied. FAILED: definitely not applied. UNKNOWN: no response, or an ambiguous one.
-    """
-
-    ACKNOWLEDGED = "acknowledged"
-    FAILED = "failed"
-    UNKNOWN = "unknown"
-
-
-@dataclass(frozen=True, slots=True)
-class Operation:
-    """A single client operation.
-
-    workload: `set`, `bank`, etc.
-    route: the connection path (`pool`, `balancers`, etc.).
-    kind: `write` or `read`.
-    key, value: the data written, in a workload-specific format.
-    start, end: local monotonic times in seconds.
-    seen: the data returned.
-    problem: the error message. Empty on success and for serialization failures, which are expected.
-    shard: the key's Valkey shard under the initial slot assignment, or -1 for PostgreSQL.
-    state: the SQLSTATE, if the server returned one.
-    """
-
-    client: str
-    workload: str
-    route: str
-    kind: str
-    key: str
-    value: Any
-    start: float
-    end: float
-    outcome: Outcome
-    seen: Any = None
-    problem: str = ""
-    shard: int = -1
-    state: str = ""
-
-    @property
-    def acknowledged(self) -> bool:
-        """Whether the server acknowledged the operation."""
-        return self.outcome is Outcome.ACKNOWLEDGED
+__all__ = ["Event", "History", "Operation", "Outcome", "Probe"]
 
 
 @dataclass(frozen=True, slots=True)
