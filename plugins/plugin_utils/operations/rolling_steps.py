@@ -30,6 +30,17 @@ def build_systemd_task(unit: str, state: str) -> Task:
     return Task("ansible.builtin.systemd_service", {"name": unit, "state": state})
 
 
+def build_reboot_task(host: StepHost, command: str, timeout: int) -> Task:
+    """Return the task that runs a command to reboot the host, and waits until the host's units are active again."""
+    arguments = {
+        "reboot_command": command,
+        "reboot_timeout": timeout,
+        "boot_time_command": BOOT_TIME_COMMAND,
+        "test_command": " && ".join(f"systemctl is-active {unit}" for unit in host.plan["units"]) or "true",
+    }
+    return Task("ansible.builtin.reboot", arguments)
+
+
 def _build_findings_wait_task(module: str, arguments: Values, rules: Collection[str], seconds: int) -> Task:
     def describe_findings(result: Values) -> str:
         return "; ".join(one["found"] for one in result.get("findings", ()) if one["rule"] in rules)
@@ -49,11 +60,13 @@ def build_etcd_wait_task(host: StepHost, seconds: int) -> Task:
     return _build_findings_wait_task("etcd_cluster_info", arguments, ETCD_BLOCKING_RULES, seconds)
 
 
-def build_valkey_wait_task(host: StepHost, seconds: int) -> Task:
-    """Return the task that waits until Valkey is available and every replica is synchronized."""
+def build_valkey_wait_task(host: StepHost, seconds: int, *rules: str) -> Task:
+    """Return the task that waits until Valkey is available, every replica is synchronized, and the given rules are met."""
     valkey = host.plan["valkey"]
     arguments = {**valkey["connection"], "nodes": valkey["nodes"], "replicas": valkey["replicas"]}
-    return _build_findings_wait_task("valkey_replication_check", arguments, valkey["blocking_rules"], seconds)
+    return _build_findings_wait_task(
+        "valkey_replication_check", arguments, [*valkey["blocking_rules"], *rules], seconds
+    )
 
 
 def build_patroni_wait_task(host: StepHost) -> Task:

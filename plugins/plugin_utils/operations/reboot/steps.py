@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 from ....module_utils.host.kernel.reboot import REQUEST
 from ..framework import StepHost, Task, Tasks, step
-from ..rolling_steps import BOOT_TIME_COMMAND
+from ..rolling_steps import build_reboot_task
 from ..shared_steps import build_health_wait_task, build_pool_pause_task
 
 SHOW_STATES = ["systemctl", "show", "--property=ActiveState", "--value"]
@@ -84,13 +84,8 @@ def reboot_host(host: StepHost, is_balancer: bool) -> Tasks:
     yield Task("_suppress_alerts", {"services": ["*"]})
     if is_balancer:
         yield build_pool_pause_task(host)
-    arguments = {
-        "reboot_command": "systemd-run --quiet --collect --unit=holdfast-reboot /bin/sh /run/holdfast/reboot",
-        "reboot_timeout": host.options["reboot_timeout"],
-        "boot_time_command": BOOT_TIME_COMMAND,
-        "test_command": " && ".join(f"systemctl is-active {unit}" for unit in host.plan["units"]) or "true",
-    }
-    yield Task("ansible.builtin.reboot", arguments)
+    command = "systemd-run --quiet --collect --unit=holdfast-reboot /bin/sh /run/holdfast/reboot"
+    yield build_reboot_task(host, command, host.options["reboot_timeout"])
 
 
 @step("Stop suppressing the alerts for this host")
