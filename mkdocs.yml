@@ -70,6 +70,7 @@ nav:
       - Maintain:
           - switchover.md
           - valkey_failover.md
+          - failover_drill.md
           - hosts_down.md
           - reboot.md
           - rotate_certificates.md

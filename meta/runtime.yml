@@ -22,6 +22,7 @@ action_groups:
     - event_store_export
     - event_store_import
   valkey:
+    - _failover_drill
     - _valkey_flush
     - _valkey_identity
     - _valkey_sentinel
@@ -63,6 +64,7 @@ plugin_routing:
     etcd_cluster_info: *short
     etcd_member: *short
     etcd_defragment: *short
+    _failover_drill: *short
     haproxy_info: *short
     _package_status: *short
     patroni_config: *short

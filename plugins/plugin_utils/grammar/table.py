@@ -36,8 +36,8 @@ REPOSITORY = {
 
 
 _CONFIRMATIONS = (
-    "adopt", "demote", "destroy", "expire", "new_cluster", "no_rollback", "promote", "recover_secrets", "restore", "retire", "revoke",
-    "upgrade",
+    "adopt", "demote", "destroy", "drill", "expire", "new_cluster", "no_rollback", "promote", "recover_secrets", "restore", "retire",
+    "revoke", "upgrade",
 )  # fmt: skip
 _SQL_NAMES = (
     "akka_azure_migrate_database", "akka_azure_migrate_schema", "akka_azure_migrate_snapshot_schema", "akka_export_database",

@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from typing import Any
 
 import psycopg
+from ansible_collections.holdfast.persistence.plugins.module_utils.failover_drill.workload import LIBPQ_TIMEOUTS
 
 from support.faults.history import History, Operation, Outcome, Probe
 from support.faults.targets import PSQL, FaultTargets, Machine
@@ -25,7 +26,6 @@ KEYS = 4
 PAUSE = 0.03
 # Long enough to outlast a failover, so that a blocked client counts as downtime rather than as an error.
 TIMEOUT = 60.0
-CONNECT = 5
 PROBE_PAUSE = 0.1
 PROBE_TIMEOUT = 2.0
 # While a server is down, waiting for its socket costs much less than one `docker exec` after another.
@@ -68,12 +68,7 @@ def list_routes(lab: FaultTargets) -> dict[str, Route]:
         "sslrootcert": words["PGSSLROOTCERT"],
         "sslcert": words["PGSSLCERT"],
         "sslkey": words["PGSSLKEY"],
-        "connect_timeout": CONNECT,
-        "tcp_user_timeout": 10_000,
-        # A client waiting for a response sends nothing, so only keepalives detect that the virtual IP has moved.
-        "keepalives_idle": 2,
-        "keepalives_interval": 2,
-        "keepalives_count": 3,
+        **LIBPQ_TIMEOUTS,
         "autocommit": True,
         "prepare_threshold": 5,
     }

@@ -27,6 +27,7 @@ EXPECTED = {
     "clone": {"restore"},
     "demote_cluster": {"restart"},
     "disaster_recovery": {"restore"},
+    "failover_drill": {"restart"},
     "promote_cluster": {"promote"},
     "reboot": {"restart", "switchover"},
     "remove_node": {"stop", "switchover"},

@@ -27,6 +27,8 @@ DOWN = {"cluster_hosts_down": ["node3"]}
         ("upgrade_postgresql", {"limit": "node1"}, "Run it without --limit"),
         ("upgrade_release", {"limit": "backup1", "check": True, "upgrade_to": "forky"}, "Run it without --limit"),
         ("reboot", {"switchover_engine": "valkey"}, "applies only to switchover.yml"),
+        ("failover_drill", DOWN, "cannot run without node3"),
+        ("failover_drill", {"failover_drill_faults": "flood"}, "any of killed_postgresql, isolated_primary"),
         ("update", DOWN, "cannot run without node3 (listed in cluster_hosts_down)"),
         ("replace_node", {**DOWN, "replace_node_host": "node1"}, "cannot run without node3"),
         ("replace_node", {"limit": "node3", "replace_node_host": "node3"}, "Run it without --limit"),

@@ -26,6 +26,7 @@ EXCEPTIONS = {
     "no settings: remote_pools.py",
     "no settings: pool_inspection.py",
     "no settings: endpoint_check.py",
+    "no settings: workload.py",
     # This reads the server's settings as an unprivileged user, with qualified names.
     "no settings: route_probe.py",
     # A physical replication connection has no database.
