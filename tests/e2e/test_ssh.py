@@ -255,6 +255,14 @@ def test_switchover(operator: Operator) -> None:
 
 
 @pytest.mark.shared
+def test_failover_drill(operator: Operator) -> None:
+    variables = {"confirm_drill": operator.lab.cluster, "failover_drill_faults": ["isolated_primary"]}
+    before = operator.lab.leader()
+    result = operator.play("failover_drill", "--extra-vars", json.dumps(variables)).summary["isolated_primary"]
+    assert result["host"] == before != operator.lab.leader()
+
+
+@pytest.mark.shared
 def test_backup_and_restore(operator: Operator) -> None:
     lab = operator.lab
     operator.play("backup")

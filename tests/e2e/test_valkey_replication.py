@@ -322,3 +322,12 @@ def test_disaster_recovery_and_migration_to_cluster_mode(
     lab.play("restore_valkey", restore_label=one_database, confirm_restore=lab.cluster)
     with valkey_load.connect_to_cluster(SERVER, lab.valkey_login) as client:
         assert [int(value) for value in client.mget_nonatomic(list(KEYS))] == list(range(len(KEYS)))
+
+
+def test_failover_drill_measures_both_routes(lab: Lab) -> None:
+    primary, faults = find_primary(lab), ["killed_valkey_primary", "lost_load_balancer"]
+    report = lab.play("failover_drill", confirm_drill=lab.cluster, failover_drill_faults=faults).summary
+    assert report["killed_valkey_primary"]["host"] == primary
+    downtime = report["killed_valkey_primary"]["downtime_seconds"]
+    assert min(downtime["valkey"], downtime["valkey_haproxy"]) > 0.3
+    assert call(lab, wait_for_group(lab), SERVER, "KEYS", "holdfast_failover_drill:*") == []
