@@ -19,7 +19,8 @@ from ..etcd.keys import Keyspace
 from ..host.agents.json_files import write_json
 from ..host.agents.retries import run_forever
 from ..host.polling import Deadline, wait_until
-from ..patroni import agent
+from ..patroni import agent, ha_loop
+from ..patroni.rest import PatroniError
 from . import protocol
 from .holder import LeaseHolder
 from .local_member import LocalMember, log
@@ -33,19 +34,23 @@ WATCH_SECONDS = 30.0
 RETRY_SECONDS = 0.5
 STOP_SECONDS = 30.0
 DATAGRAM_BYTES = 1024
-ERRORS = (EtcdError, OSError, subprocess.TimeoutExpired)
+ERRORS = (EtcdError, PatroniError, OSError, subprocess.TimeoutExpired)
 
 
 class LeaseAgent:
     """Runs both sides of the protocol on a member. Raises OSError if Patroni's configuration or the UDP port is unavailable.
 
-    `settings` has the seconds of the `lease`, and the settings of LocalMember. The status for status.yml is written to `status_path`.
+    `settings` has the seconds of the `lease`, the `patroni_port`, and the settings of LocalMember.
+    The status for status.yml is written to `status_path`.
     """
 
     def __init__(self, settings: Mapping[str, Any], status_path: str) -> None:
         self._settings, self._status_path = settings, status_path
         self._member = LocalMember(settings)
-        self._holder, self._voter = LeaseHolder(self._member, settings["lease"]), LeaseVoter(self._member)
+        self._holder, self._voter = (
+            LeaseHolder(self._member, settings["lease"]),
+            LeaseVoter(self._member, self._wake_patroni),
+        )
         self._config: dict[str, Any] = {}
         self._config_time = 0
         self._secret = b""
@@ -93,6 +98,10 @@ class LeaseAgent:
         if (keys := self._keys) is None:
             keys = self._keys = agent.connect_to_etcd_keyspace(self._config, REQUEST_SECONDS)
         return keys
+
+    def _wake_patroni(self, state: DcsState) -> None:
+        patroni = agent.create_patroni_client(self._config, REQUEST_SECONDS)
+        ha_loop.trigger_ha_loops([patroni], ha_loop.build_noop_patch(state.parse(protocol.CONFIG)))
 
     def _exchange_messages(self) -> None:
         """Run one heartbeat interval. Nothing here may wait for etcd or the resolver."""

@@ -67,7 +67,7 @@ def probe_server(address: str, port: int, seconds: float) -> bool:
 class LocalMember:
     """This host's member. Methods raise OSError and subprocess.TimeoutExpired.
 
-    `settings` has the member's `name` and `data_dir`, the `postgresql_port` and `patroni_port`, and the host of each of the `members`.
+    `settings` has the member's `name` and `data_dir`, the `postgresql_port` and `blocked_ports`, and the host of each of the `members`.
     """
 
     def __init__(self, settings: Mapping[str, Any]) -> None:
@@ -108,18 +108,16 @@ class LocalMember:
         return probe_server(self.peers[name][0], self._settings["postgresql_port"], seconds)
 
     def block_peer(self, name: str) -> None:
-        """Make connections from this host to a member's PostgreSQL and Patroni fail.
-
-        The first stops WAL acknowledgments. The second saves the two seconds for which Patroni would wait for the former leader.
-        """
+        """Close this host's connections to a member's `blocked_ports`, and make new ones fail at once."""
         self.has_blocked_peers = True
         for address in self.peers[name]:
-            for port in (self._settings["postgresql_port"], self._settings["patroni_port"]):
+            family, host = ("-6", f"[{address}]") if ":" in address else ("-4", address)
+            for port in self._settings["blocked_ports"]:
                 rule = ("to", address, "ipproto", "tcp", "dport", str(port), "unreachable", "protocol", ROUTE_PROTOCOL)
-                run("ip", "-6" if ":" in address else "-4", "rule", "add", *rule, seconds=COMMAND_SECONDS)
-            # An open connection may have cached its route. Closing it also tells HAProxy's clients to reconnect.
-            host = f"[{address}]" if ":" in address else address
-            run("ss", "--kill", "--tcp", "dst", f"{host}:{self._settings['postgresql_port']}", seconds=COMMAND_SECONDS)
+                run("ip", family, "rule", "add", *rule, seconds=COMMAND_SECONDS)
+            # An open connection may have cached its route, and one that only waits for data would not notice the rule.
+            sockets = " or ".join(f"dst {host}:{port}" for port in self._settings["blocked_ports"])
+            run("ss", "--kill", "--tcp", sockets, seconds=COMMAND_SECONDS)
 
     def unblock_peers(self) -> None:
         """Remove the rules that block_peer() has added, also in an earlier process."""

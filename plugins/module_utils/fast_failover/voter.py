@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import threading
+from collections.abc import Callable
 from dataclasses import dataclass
 
 from ..etcd.keys import Keyspace
@@ -33,8 +34,8 @@ class Grant:
 class LeaseVoter:
     """Grants the lease, and votes when it has expired. Only reconcile() uses etcd, and another thread calls respond()."""
 
-    def __init__(self, member: LocalMember) -> None:
-        self._member = member
+    def __init__(self, member: LocalMember, wake_patroni: Callable[[DcsState], None]) -> None:
+        self._member, self._wake_patroni = member, wake_patroni
         self._lock = threading.Lock()
         self._grant: Grant | None = None
         # A previous process may have voted, so start by withdrawing.
@@ -97,10 +98,13 @@ class LeaseVoter:
         if grant and not self._vote_deadline.is_expired and self._vote(keys, grant):
             return
         self._grant = None
-        if self._must_withdraw:
+        if must_withdraw := self._must_withdraw:
             keys.delete(protocol.TERM)
             self._must_withdraw = False
         state = DcsState(keys.get_by_prefix(""))
+        if must_withdraw and protocol.RELEASE in state.entries and not state.leader:
+            # Patroni misses the release if it was watching the lost host's etcd member, and would sleep until its next cycle.
+            self._wake_patroni(state)
         # A former primary that was frozen must never again get an acknowledgment from this replica.
         former = state.parse(protocol.RELEASE).get("leader")
         if former in (None, state.leader, self._member.name) or self._member.has_left_upstream(former):

@@ -450,6 +450,13 @@ def _define_helpers(cluster: Cluster, host: ClusterHost) -> list[Section]:
         "data_dir": settings.patroni_data_dir,
         "postgresql_port": port,
         "patroni_port": host.ports["patroni"],
+        # Blocking PostgreSQL stops WAL acknowledgments. The other ports keep Patroni from waiting for the lost host's API and etcd
+        # member. A voter needs etcd to withdraw, so it blocks that member only if the others have a quorum.
+        "blocked_ports": [
+            port,
+            host.ports["patroni"],
+            *include_if(len(cluster.list_host_names("etcd")) > 2, host.ports["etcd_client"]),
+        ],
     }
     # Transferring etcd leadership requires the etcd root user, which root on a member's host could create anyway.
     root_password = {"path": "/etc/holdfast/etcd-root-password", "mode": "0600", "sensitive": True}

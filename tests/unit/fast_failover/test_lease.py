@@ -112,7 +112,8 @@ class SimulatedCluster:
         self.faults: set[str] = set()
         self.members: dict[str, Any] = {name: FakeMember(name, self) for name in ("primary", *REPLICAS)}
         self.holder = LeaseHolder(self.members["primary"], LEASE)
-        self.voters = {name: LeaseVoter(self.members[name]) for name in REPLICAS}
+        self.wakeups: list[DcsState] = []
+        self.voters = {name: LeaseVoter(self.members[name], self.wakeups.append) for name in REPLICAS}
         self.blocker, self.has_stalled = "", False
         self.run(1)
         assert self.holder.term
@@ -176,6 +177,8 @@ def test_lock_is_released_shortly_after_the_lease(cluster: SimulatedCluster, fau
     assert cluster.keys.get("sync") == sync
     assert cluster.keys.get("sync").revision > sync.revision
     assert cluster.keys.get(protocol.RELEASE).lease == "20 s"
+    cluster.run(2, *faults)
+    assert len(cluster.wakeups) == len(REPLICAS)
 
 
 @pytest.mark.parametrize(
@@ -225,7 +228,7 @@ def test_vote_is_void_before_the_replica_grants_again(cluster: SimulatedCluster)
 
 
 def test_restarted_voter_cancels_the_term_before_it_grants(cluster: SimulatedCluster) -> None:
-    voter = cluster.voters["a"] = LeaseVoter(cluster.members["a"])
+    voter = cluster.voters["a"] = LeaseVoter(cluster.members["a"], cluster.wakeups.append)
     assert voter.respond(Message(protocol.HEARTBEAT, "primary", cluster.holder.term, LEASE, 0)) is None
     cluster.run(TICK, "frozen")
     assert DcsState(cluster.keys.entries).term == ""

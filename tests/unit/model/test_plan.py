@@ -209,3 +209,11 @@ def test_valkey_nodes_keep_their_slots_and_state() -> None:
         "slots": "0-9",
         "state": "absent",
     }
+
+
+@pytest.mark.parametrize(("members", "ports"), [(["db1"], [5432, 8008]), (["db1", "db2", "shop1"], [5432, 8008, 2379])])
+def test_voter_blocks_the_primarys_etcd_member_only_if_others_have_a_quorum(
+    members: list[str], ports: list[int]
+) -> None:
+    programs = plan(groups={**plans.GROUPS, "etcd": members})["patroni"]["programs"]
+    assert [one["settings"]["blocked_ports"] for one in programs if one["name"] == "patroni-fencing"] == [ports]
