@@ -86,8 +86,9 @@ class Keyspace:
     @contextlib.contextmanager
     def _watch_events(self, name: str, request: dict[str, str], idle: float) -> Iterator[Iterator[dict]]:
         with self._client.open_stream("/v3/watch", {"create_request": request}, idle) as results:
-            # The first response confirms that the watch was created.
-            if not next(results, {}).get("created"):
+            # The first response confirms the watch. If the token is rejected, it says both `created` and `canceled`.
+            first = next(results, {})
+            if not first.get("created") or first.get("canceled"):
                 raise EtcdError(name, "failed to create a watch on this key")
             yield (event for result in results for event in result.get("events", []))
 

@@ -7,7 +7,11 @@ import threading
 import time
 
 import pytest
-from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.client import EtcdClient, UnreachableError
+from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.client import (
+    EtcdClient,
+    EtcdError,
+    UnreachableError,
+)
 from ansible_collections.holdfast.persistence.plugins.module_utils.etcd.keys import KeyEntry, Keyspace
 from support.servers.etcd_servers import EtcdCluster
 
@@ -56,3 +60,14 @@ def test_commit_applies_all_changes_or_none(etcd: EtcdCluster) -> None:
         assert keys.commit({"leader": revision, "sync": revision}, changes) > revision
         assert [next(names), next(names)] == ["leader", "sync"]
     assert keys.get_by_prefix("") == {"sync": KeyEntry("node2")}
+
+
+def test_watch_without_a_login_is_an_error(etcd: EtcdCluster) -> None:
+    etcd.bootstrap(["a"])
+    client = EtcdClient(etcd.connection)
+    client.send_request("/v3/auth/user/add", {"name": "root", "password": "secret"})
+    client.send_request("/v3/auth/role/add", {"name": "root"})
+    client.send_request("/v3/auth/user/grant", {"user": "root", "role": "root"})
+    client.send_request("/v3/auth/enable")
+    with pytest.raises(EtcdError, match="failed to create a watch"), Keyspace(client, "/service/lab/").watch_names(1):
+        pass
