@@ -67,6 +67,8 @@ def test_etcd_is_rebuilt_under_load(lab: Lab) -> None:
     )
     assert ledger.lost() == []
     assert primary(lab) == before
+    # This includes the primary lease, for which the agents must have logged in to the new etcd cluster.
+    lab.fault_targets().await_health(60, spread=False)
     assert_unchanged(lab)
     assert_check_passes(lab)
 

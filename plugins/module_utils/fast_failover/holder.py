@@ -15,7 +15,7 @@ from . import protocol
 from .local_member import LocalMember, log
 from .protocol import DcsState, Message
 
-# If the agent did not run for this share of the lease, it gets as much time again to find out whether it has been replaced.
+# If the lease runs out during a stall of more than this share of it, the agent gets as much time again to renew or cancel it.
 STALL_SHARE = 1 / 2
 
 
@@ -75,8 +75,8 @@ class LeaseHolder:
             stall, self._last_check = now - self._last_check, now
             if lease is None:
                 return Message(protocol.HEARTBEAT, self._member.name, "", 0, now) if self._is_leader else None
-            if stall > self._seconds * STALL_SHARE and not lease.is_extended:
-                lease.expires, lease.is_extended = max(lease.expires, now + self._seconds * STALL_SHARE), True
+            if now >= lease.expires and stall > self._seconds * STALL_SHARE and not lease.is_extended:
+                lease.expires, lease.is_extended = now + self._seconds * STALL_SHARE, True
             if lease.is_expired or now >= lease.expires:
                 self._expire(lease, f"no replica has renewed the lease for {self._seconds:g} s")
             kind = protocol.STOPPED if lease.is_expired else protocol.HEARTBEAT
@@ -103,6 +103,8 @@ class LeaseHolder:
         return blocker or self._start_term(keys, state, voters)
 
     def _start_term(self, keys: Keyspace, state: DcsState, voters: list[str]) -> str:
+        if not self._member.find_postmaster():
+            return "PostgreSQL is not running"
         leader = state.get(LEADER)
         revision = keys.commit({LEADER: leader.revision}, {protocol.TERM: KeyEntry(json.dumps(voters), leader.lease)})
         if not revision:

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import contextlib
+import itertools
 import os
 import select
 import socket
@@ -33,6 +34,8 @@ REQUEST_SECONDS = 1.0
 WATCH_SECONDS = 30.0
 RETRY_SECONDS = 0.5
 STOP_SECONDS = 30.0
+# The members get new passwords at different times, so the previous secret stays in use for this long.
+ROTATION_SECONDS = 600.0
 DATAGRAM_BYTES = 1024
 ERRORS = (EtcdError, PatroniError, OSError, subprocess.TimeoutExpired)
 
@@ -53,7 +56,9 @@ class LeaseAgent:
         )
         self._config: dict[str, Any] = {}
         self._config_time = 0
-        self._secret = b""
+        # The current secret comes first.
+        self._secrets: list[bytes] = []
+        self._rotation = Deadline(0)
         self._keys: Keyspace | None = None
         self._state = DcsState({})
         self._is_state_outdated = threading.Event()
@@ -72,9 +77,16 @@ class LeaseAgent:
         self._start_thread(self._reconcile, "cannot update the lease", RETRY_SECONDS)
         self._start_thread(self._watch_keys, "cannot watch etcd", RETRY_SECONDS)
 
-    @staticmethod
-    def _start_thread(action: Callable[[], None], prefix: str, retry_delay: float) -> None:
-        threading.Thread(target=run_forever, args=(action, ERRORS, prefix, retry_delay), daemon=True).start()
+    def _start_thread(self, action: Callable[[], None], prefix: str, retry_delay: float) -> None:
+        def run_once() -> None:
+            try:
+                action()
+            except EtcdError:
+                # A rebuilt etcd cluster can require a new login without saying that the token has expired.
+                self._keys = None
+                raise
+
+        threading.Thread(target=run_forever, args=(run_once, ERRORS, prefix, retry_delay), daemon=True).start()
 
     def stop(self) -> None:
         """Cancel the term, which this host will no longer enforce, and wait until it blocks no connections."""
@@ -83,7 +95,7 @@ class LeaseAgent:
             # If this fails, the voters find that only the agent has stopped.
             with contextlib.suppress(*ERRORS):
                 self._holder.cancel_term(self._keys)
-        wait_until(lambda: not self._member.has_blocked_peers, STOP_SECONDS, HEARTBEAT_SECONDS)
+        wait_until(lambda: not self._member.has_blocked_peers(), STOP_SECONDS, HEARTBEAT_SECONDS)
 
     def _load_config(self) -> None:
         """Read Patroni's configuration if it has changed, as it does when certificates or passwords are rotated."""
@@ -92,7 +104,10 @@ class LeaseAgent:
                 config = yaml.safe_load(stream)
             secrets = (config["scope"], config["restapi"]["authentication"]["password"], config["etcd3"]["password"])
             self._config, self._config_time, self._keys = config, changed, None
-            self._secret = "\0".join(secrets).encode()
+            if (secret := "\0".join(secrets).encode()) not in self._secrets[:1]:
+                self._secrets, self._rotation = [secret, *self._secrets[:1]], Deadline(ROTATION_SECONDS)
+        if self._rotation.is_expired:
+            self._secrets = self._secrets[:1]
 
     def _connect_to_etcd(self) -> Keyspace:
         if (keys := self._keys) is None:
@@ -107,7 +122,7 @@ class LeaseAgent:
         """Run one heartbeat interval. Nothing here may wait for etcd or the resolver."""
         interval = Deadline(HEARTBEAT_SECONDS)
         while not interval.is_expired and select.select([self._socket], [], [], interval.remaining)[0]:
-            message = protocol.decode_message(self._socket.recv(DATAGRAM_BYTES), self._secret)
+            message = protocol.decode_message(self._socket.recv(DATAGRAM_BYTES), self._secrets)
             if message is None or message.sender not in self._member.peers:
                 continue
             if message.kind == protocol.GRANT:
@@ -121,24 +136,19 @@ class LeaseAgent:
                 self._send(message, name)
 
     def _send(self, message: Message, name: str) -> None:
-        datagram = protocol.encode_message(message, self._secret)
-        for address in self._member.peers[name]:
+        for secret, address in itertools.product(self._secrets, self._member.peers[name]):
             # An error is the same as a lost datagram.
             with contextlib.suppress(OSError):
-                self._socket.sendto(datagram, (address, self._settings["patroni_port"]))
+                self._socket.sendto(protocol.encode_message(message, secret), (address, self._settings["patroni_port"]))
 
     def _watch_keys(self) -> None:
         """Mark the state as outdated when a key changes. Polling would need a TLS handshake each time."""
         self._member.resolve_peers()
-        try:
-            with self._connect_to_etcd().watch_names(WATCH_SECONDS) as names:
-                self._is_state_outdated.set()
-                for name in names:
-                    if name in protocol.WATCHED_KEYS:
-                        self._is_state_outdated.set()
-        except EtcdError:
-            self._keys = None
-            raise
+        with self._connect_to_etcd().watch_names(WATCH_SECONDS) as names:
+            self._is_state_outdated.set()
+            for name in names:
+                if name in protocol.WATCHED_KEYS:
+                    self._is_state_outdated.set()
 
     def _reconcile(self) -> None:
         """Do the work of one interval that needs etcd."""

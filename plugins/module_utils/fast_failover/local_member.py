@@ -67,7 +67,7 @@ def probe_server(address: str, port: int, seconds: float) -> bool:
 class LocalMember:
     """This host's member. Methods raise OSError and subprocess.TimeoutExpired.
 
-    `settings` has the member's `name` and `data_dir`, the `postgresql_port` and `blocked_ports`, and the host of each of the `members`.
+    `settings` has the member's `name` and `socket`, the `postgresql_port` and `blocked_ports`, and the host of each of the `members`.
     """
 
     def __init__(self, settings: Mapping[str, Any]) -> None:
@@ -76,7 +76,6 @@ class LocalMember:
         self.family = socket.AF_INET6 if ":" in settings["members"][self.name] else socket.AF_INET
         # The IP addresses of the other members, own family first. They are cached so that no lookup can delay a failover.
         self.peers: dict[str, list[str]] = {}
-        self.has_blocked_peers = False
 
     def resolve_peers(self) -> None:
         """Update `peers`. A name that cannot be resolved keeps its previous addresses."""
@@ -87,10 +86,17 @@ class LocalMember:
                     found.sort(key=lambda entry: entry[0] != self.family)
                     self.peers = {**self.peers, name: list(dict.fromkeys(str(entry[4][0]) for entry in found))}
 
+    def find_postmaster(self) -> str:
+        """Return the PID of the server on the cluster's port, or an empty string.
+
+        Unlike postmaster.pid, the socket's lock file does not move with a major upgrade, and is not on the data disk.
+        """
+        process = read_text(f"{self._settings['socket']}.lock").partition("\n")[0]
+        return process if process.isdigit() and read_process_stat(process)[0] == "postgres" else ""
+
     def kill_postgresql(self) -> None:
         """Kill the postmaster and its children. Unlike an immediate shutdown, this does not depend on a working postmaster."""
-        postmaster = read_text(os.path.join(self._settings["data_dir"], "postmaster.pid")).partition("\n")[0]
-        if not postmaster.isdigit() or read_process_stat(postmaster)[0] != "postgres":
+        if not (postmaster := self.find_postmaster()):
             return
         # A stopped postmaster starts no further backends.
         self._send_signal(postmaster, signal.SIGSTOP)
@@ -109,7 +115,6 @@ class LocalMember:
 
     def block_peer(self, name: str) -> None:
         """Close this host's connections to a member's `blocked_ports`, and make new ones fail at once."""
-        self.has_blocked_peers = True
         for address in self.peers[name]:
             family, host = ("-6", f"[{address}]") if ":" in address else ("-4", address)
             for port in self._settings["blocked_ports"]:
@@ -119,11 +124,19 @@ class LocalMember:
             sockets = " or ".join(f"dst {host}:{port}" for port in self._settings["blocked_ports"])
             run("ss", "--kill", "--tcp", sockets, seconds=COMMAND_SECONDS)
 
+    def has_blocked_peers(self) -> bool:
+        """Return whether block_peer() has added rules, in this process or in an earlier one."""
+        # Unlike `flush`, `show` accepts a protocol but ignores it (iproute2 6.15).
+        return f"proto {ROUTE_PROTOCOL}" in self._run_ip_rule("show")
+
     def unblock_peers(self) -> None:
-        """Remove the rules that block_peer() has added, also in an earlier process."""
-        for family in ("-4", "-6") if os.path.exists("/proc/net/if_inet6") else ("-4",):
-            run("ip", family, "rule", "flush", "protocol", ROUTE_PROTOCOL, seconds=COMMAND_SECONDS)
-        self.has_blocked_peers = False
+        """Remove all rules that block_peer() has added."""
+        self._run_ip_rule("flush", "protocol", ROUTE_PROTOCOL)
+
+    @staticmethod
+    def _run_ip_rule(*words: str) -> str:
+        families = ("-4", "-6") if os.path.exists("/proc/net/if_inet6") else ("-4",)
+        return "".join(run("ip", family, "rule", *words, seconds=COMMAND_SECONDS)[1] for family in families)
 
     def has_left_upstream(self, name: str) -> bool:
         """Return whether the local server has been promoted, or streams from a member other than the named one."""

@@ -58,10 +58,11 @@ def encode_message(message: Message, secret: bytes) -> bytes:
     return hmac.digest(secret, body, "sha256") + body
 
 
-def decode_message(datagram: bytes, secret: bytes) -> Message | None:
-    """Return the message in a datagram, or None if it was not authenticated with the secret."""
+def decode_message(datagram: bytes, secrets: Collection[bytes]) -> Message | None:
+    """Return the message in a datagram, or None if it was not authenticated with one of the secrets."""
     digest, body = datagram[:DIGEST_BYTES], datagram[DIGEST_BYTES:]
-    return Message(*json.loads(body)) if hmac.compare_digest(digest, hmac.digest(secret, body, "sha256")) else None
+    is_authentic = any(hmac.compare_digest(digest, hmac.digest(secret, body, "sha256")) for secret in secrets)
+    return Message(*json.loads(body)) if is_authentic else None
 
 
 def format_term_id(lease: str, revision: int) -> str:

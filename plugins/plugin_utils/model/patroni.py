@@ -447,7 +447,7 @@ def _define_helpers(cluster: Cluster, host: ClusterHost) -> list[Section]:
         "members": cluster.map_host_addresses(host, "postgresql"),
         "lease": float(settings.patroni_primary_lease),
         "name": host.name,
-        "data_dir": settings.patroni_data_dir,
+        "socket": guard["socket"],
         "postgresql_port": port,
         "patroni_port": host.ports["patroni"],
         # Blocking PostgreSQL stops WAL acknowledgments. The other ports keep Patroni from waiting for the lost host's API and etcd

@@ -22,7 +22,7 @@ def deployment() -> Iterator[Deployment]:
 
 def test_hung_postmaster_does_not_respond_and_is_killed_with_its_backends(deployment: Deployment) -> None:
     server = deployment.primary
-    data_dir = server.query("SHOW data_directory")
+    socket = f"{server.directory}/.s.PGSQL.{server.port}"
     children = server.query("SELECT array_agg(pid::text) FROM pg_stat_activity WHERE pid <> pg_backend_pid()")
     postmaster = local_member.read_process_stat(children[0])[1]
     assert local_member.probe_server("127.0.0.1", server.port, 30)
@@ -33,7 +33,7 @@ def test_hung_postmaster_does_not_respond_and_is_killed_with_its_backends(deploy
         assert not local_member.probe_server("127.0.0.1", server.port, 1)
         assert time.monotonic() - begun >= 1
     finally:
-        local_member.LocalMember({"name": "a", "members": {"a": "127.0.0.1"}, "data_dir": data_dir}).kill_postgresql()
+        local_member.LocalMember({"name": "a", "members": {"a": "127.0.0.1"}, "socket": socket}).kill_postgresql()
 
     def list_survivors() -> list[str]:
         # An exited process that has not been reaped yet has no working directory.

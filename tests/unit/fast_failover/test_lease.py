@@ -83,6 +83,9 @@ class FakeMember:
         self.name, self._cluster = name, cluster
         self.is_running, self.is_blocking, self.has_moved, self.can_block = True, False, False, True
 
+    def find_postmaster(self) -> str:
+        return "123" if self.is_running else ""
+
     def kill_postgresql(self) -> None:
         self.is_running = False
 
@@ -242,11 +245,23 @@ def test_resumed_primary_stops_and_revokes_the_lease_of_its_lock(cluster: Simula
 
 
 def test_stall_extends_the_lease_only_once(cluster: SimulatedCluster) -> None:
-    for _stall in range(2):
-        cluster.run(2, "frozen", "etcd a")
-        assert cluster.is_primary_running
+    for is_running in (True, False):
+        cluster.run(LEASE, "frozen", "etcd a")
         cluster.run(TICK, *PARTITION, "etcd a")
+        assert cluster.is_primary_running is is_running
+
+
+def test_stall_that_ends_in_time_does_not_extend_the_lease(cluster: SimulatedCluster) -> None:
+    cluster.run(LEASE - 2 * TICK, "agent", *PARTITION)
+    cluster.run(2 * TICK, *PARTITION)
     assert not cluster.is_primary_running
+
+
+def test_no_lease_for_a_server_that_the_agent_cannot_find(cluster: SimulatedCluster) -> None:
+    cluster.members["primary"].is_running = False
+    cluster.keys.delete(protocol.TERM)
+    cluster.run(TICK)
+    assert (cluster.holder.term, cluster.blocker) == ("", "PostgreSQL is not running")
 
 
 def test_server_is_kept_stopped_until_the_term_has_ended(cluster: SimulatedCluster) -> None:
@@ -322,10 +337,10 @@ def test_unrelated_or_replayed_grant_renews_nothing(cluster: SimulatedCluster, c
 def test_message_is_accepted_only_unchanged_and_with_the_secret() -> None:
     message = Message(protocol.HEARTBEAT, "primary", "77-4", LEASE, 12.5)
     datagram = protocol.encode_message(message, b"secret")
-    assert protocol.decode_message(datagram, b"secret") == message
-    assert protocol.decode_message(datagram, b"other") is None
-    assert protocol.decode_message(datagram.replace(b"77-4", b"77-5"), b"secret") is None
-    assert protocol.decode_message(b"", b"secret") is None
+    assert protocol.decode_message(datagram, [b"next", b"secret"]) == message
+    assert protocol.decode_message(datagram, [b"other"]) is None
+    assert protocol.decode_message(datagram.replace(b"77-4", b"77-5"), [b"secret"]) is None
+    assert protocol.decode_message(b"", [b"secret"]) is None
 
 
 FAULTS = st.sets(st.sampled_from([*sorted(PARTITION), "etcd a", "etcd b", "udp", "frozen", "agent"]))
