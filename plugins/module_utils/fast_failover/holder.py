@@ -118,7 +118,10 @@ class LeaseHolder:
         """Give up the lease, once etcd has confirmed that no vote can release the lock. Raises EtcdError and OSError."""
         if (lease := self._lease) is None:
             return
-        keys.delete(protocol.TERM)
+        # Read first. A host that can send but not receive would otherwise end the term without learning of it, and then both
+        # stop PostgreSQL and keep the voters from releasing the lock.
+        if keys.get(protocol.TERM):
+            keys.delete(protocol.TERM)
         release = keys.get(protocol.RELEASE)
         is_released = release is not None and json.loads(release.value)["term"] == lease.term
         if is_released:

@@ -119,6 +119,7 @@ class LeaseVoter:
                 return
             if not self._is_releasable(state, grant):
                 self._grant = None
+                log(f"not voting against {grant.heartbeat.sender}: fast failover no longer applies")
                 return
             self.is_blocking = self._must_withdraw = True
         # If blocking fails, the next cycle must withdraw instead of voting.

@@ -72,6 +72,15 @@ class FakeKeyspace:
 
 
 class UnreachableKeyspace:
+    """No request is answered. A deletion still takes effect in `receiver`, as it can when only the responses are lost."""
+
+    def __init__(self, receiver: FakeKeyspace) -> None:
+        self._receiver = receiver
+
+    def delete(self, name: str) -> None:
+        self._receiver.delete(name)
+        raise EtcdError(name, "timed out")
+
     def __getattr__(self, name: str) -> Any:
         raise EtcdError(name, "timed out")
 
@@ -118,6 +127,7 @@ class SimulatedCluster:
         self.wakeups: list[DcsState] = []
         self.voters = {name: LeaseVoter(self.members[name], self.wakeups.append) for name in REPLICAS}
         self.blocker, self.has_stalled = "", False
+        self._known_state = DcsState({})
         self.run(1)
         assert self.holder.term
 
@@ -130,7 +140,9 @@ class SimulatedCluster:
         return self.members["primary"].is_running
 
     def _connect(self, name: str) -> Any:
-        return UnreachableKeyspace() if f"etcd {name}" in self.faults else self.keys
+        if f"etcd {name}" not in self.faults:
+            return self.keys
+        return UnreachableKeyspace(self.keys if "etcd responses only" in self.faults else FakeKeyspace())
 
     def run(self, seconds: float, *faults: str) -> None:
         self.faults = set(faults)
@@ -153,9 +165,11 @@ class SimulatedCluster:
             grant = voter.respond(message) if message and not {f"out {name}", "udp"} & self.faults else None
             if grant and f"in {name}" not in self.faults:
                 self.holder.record_grant(grant)
+        keys = self._connect("primary")
         with contextlib.suppress(EtcdError):
-            keys = self._connect("primary")
-            self.blocker = self.holder.reconcile(keys, DcsState(keys.get_by_prefix("")))
+            self._known_state = DcsState(keys.get_by_prefix(""))
+        with contextlib.suppress(EtcdError):
+            self.blocker = self.holder.reconcile(keys, self._known_state)
 
 
 @pytest.fixture
@@ -166,7 +180,12 @@ def cluster() -> Iterator[SimulatedCluster]:
 
 @pytest.mark.parametrize(
     "faults",
-    [PARTITION, {"in a", "in b", "etcd primary"}, {"out a", "out b", "etcd primary"}, {"frozen"}],
+    [
+        PARTITION,
+        {"in a", "in b", "etcd primary", "etcd responses only"},
+        {"out a", "out b", "etcd primary"},
+        {"frozen"},
+    ],
     ids=["isolated", "inbound dropped", "outbound dropped", "frozen"],
 )
 def test_lock_is_released_shortly_after_the_lease(cluster: SimulatedCluster, faults: set[str]) -> None:
@@ -343,7 +362,9 @@ def test_message_is_accepted_only_unchanged_and_with_the_secret() -> None:
     assert protocol.decode_message(b"", [b"secret"]) is None
 
 
-FAULTS = st.sets(st.sampled_from([*sorted(PARTITION), "etcd a", "etcd b", "udp", "frozen", "agent"]))
+FAULTS = st.sets(
+    st.sampled_from([*sorted(PARTITION), "etcd a", "etcd b", "etcd responses only", "udp", "frozen", "agent"])
+)
 
 
 @settings(max_examples=200, deadline=None)
