@@ -58,7 +58,10 @@ class Ledger:
     @classmethod
     def reconnecting(cls, lab: Lab, port: int = READ_WRITE_PORT) -> Ledger:
         """Return one client that connects to the virtual IP for every write and gives up quickly, which measures downtime."""
-        connect = functools.partial(lab.connect, port=port, connect_timeout=2, tcp_user_timeout=3000)
+        # A client that waits for a response sends nothing, so only keepalives detect that the virtual IP has moved.
+        connect = functools.partial(
+            lab.connect, port=port, connect_timeout=2, tcp_user_timeout=3000, keepalives_idle=2, keepalives_interval=1
+        )
         return cls(connect, reconnect=True, table=f"{TABLE}_{port}")
 
     def __enter__(self) -> Ledger:
