@@ -11,9 +11,7 @@ import socket
 import subprocess
 import threading
 from collections.abc import Callable, Mapping
-from typing import Any
-
-import yaml
+from typing import Any, TextIO
 
 from ..etcd.client import EtcdError
 from ..etcd.keys import Keyspace
@@ -44,11 +42,11 @@ class LeaseAgent:
     """Runs both sides of the protocol on a member. Raises OSError if Patroni's configuration or the UDP port is unavailable.
 
     `settings` has the seconds of the `lease`, the `patroni_port`, and the settings of LocalMember.
-    The status for status.yml is written to `status_path`.
+    The status for status.yml is written to `status_path`. `parse_yaml` is passed in because module_utils may not import PyYAML.
     """
 
-    def __init__(self, settings: Mapping[str, Any], status_path: str) -> None:
-        self._settings, self._status_path = settings, status_path
+    def __init__(self, settings: Mapping[str, Any], status_path: str, parse_yaml: Callable[[TextIO], Any]) -> None:
+        self._settings, self._status_path, self._parse_yaml = settings, status_path, parse_yaml
         self._member = LocalMember(settings)
         self._holder, self._voter = (
             LeaseHolder(self._member, settings["lease"]),
@@ -101,7 +99,7 @@ class LeaseAgent:
         """Read Patroni's configuration if it has changed, as it does when certificates or passwords are rotated."""
         if (changed := os.stat(agent.CONFIG_PATH).st_mtime_ns) != self._config_time:
             with open(agent.CONFIG_PATH, encoding="utf-8") as stream:
-                config = yaml.safe_load(stream)
+                config = self._parse_yaml(stream)
             secrets = (config["scope"], config["restapi"]["authentication"]["password"], config["etcd3"]["password"])
             self._config, self._config_time, self._keys = config, changed, None
             if (secret := "\0".join(secrets).encode()) not in self._secrets[:1]:

@@ -256,7 +256,8 @@ def main() -> int:
     threading.excepthook = exit_after_thread_failure
     with contextlib.ExitStack() as stack:
         if settings["lease"]:
-            lease_agent = LeaseAgent(settings, os.path.join(os.environ["RUNTIME_DIRECTORY"], "status.json"))
+            status_path = os.path.join(os.environ["RUNTIME_DIRECTORY"], "status.json")
+            lease_agent = LeaseAgent(settings, status_path, yaml.safe_load)
             stack.callback(lease_agent.stop)
             lease_agent.start()
         if settings["command"]:
