@@ -132,12 +132,12 @@ class Model:
         if is_running and not state.valid_grants:
             yield "the extension after a stall ends", self.expire(state)
         if is_running:
-            cancelled = state._replace(has_lease=False)
+            canceled = state._replace(has_lease=False)
             if self.has("the primary cancels the term before it gives up the lease"):
-                cancelled = (self.expire(cancelled) if state.is_released else cancelled).change("term")
+                canceled = (self.expire(canceled) if state.is_released else canceled).change("term")
             if state.is_released and self.has("the primary revokes Patroni's lease after a release"):
-                cancelled = cancelled._replace(patroni_claims_lock=False)
-            yield "the primary cancels the term", cancelled
+                canceled = canceled._replace(patroni_claims_lock=False)
+            yield "the primary cancels the term", canceled
 
     def run_old_patroni(self, state: State) -> Transitions:
         if state.is_frozen:
