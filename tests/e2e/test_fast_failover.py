@@ -89,7 +89,9 @@ def test_partitioned_primary_is_replaced_before_its_lock_expires(targets: FaultT
     outcome = campaign.run_seed(targets, [Step(name, 0, FAST_FAILOVER_LIMIT + 3)])
     assert (outcome.violations, outcome.failures) == ([], [])
     gaps = outcome.trials[0].gaps
-    assert max(gaps[route] for route in ROUTES) < FAST_FAILOVER_LIMIT
+    # A client of the isolated host's own HAProxy needs 15 s of its own timeouts to move to another load balancer.
+    routes = ["pool"] if name == "primary isolated" else ROUTES
+    assert max(gaps[route] for route in routes) < FAST_FAILOVER_LIMIT
 
 
 # Before the primary tries to cancel, before and after its lease expires, during the vote, and during the election and the promotion.
