@@ -94,6 +94,21 @@ def test_partitioned_primary_is_replaced_before_its_lock_expires(targets: FaultT
     assert max(gaps[route] for route in routes) < FAST_FAILOVER_LIMIT
 
 
+@pytest.mark.e2e(seconds=35)
+@pytest.mark.shared
+def test_pool_clients_wait_while_the_primary_shuts_down(lab: Lab, targets: FaultTargets) -> None:
+    primary = targets.primary()
+    with Ledger.pooled(lab) as ledger:
+        assert eventually(lambda: ledger.acknowledged, bool)
+        primary.shell("systemctl stop patroni")
+        before = len(ledger.acknowledged)
+        assert eventually(lambda: len(ledger.acknowledged) > before, bool, 60)
+    primary.shell("systemctl start patroni")
+    targets.await_health(120, spread=False)
+    assert [error for error in ledger.errors if "shutting down" in error] == []
+    assert ledger.lost() == []
+
+
 # Before the primary tries to cancel, before and after its lease expires, during the vote, and during the election and the promotion.
 @pytest.mark.parametrize("seconds", [0.8, 2.5, 3.2, 3.6, 4.0, 4.4, 5.0])
 @pytest.mark.shared

@@ -389,7 +389,8 @@ def _build_hba_rules(cluster: Cluster, host: ClusterHost) -> list[str]:
         return [f"hostssl {database} {user} {network} scram-sha-256{option}" for network in networks]
 
     members, backups = _list_hba_addresses(cluster, host, "postgresql"), _list_hba_addresses(cluster, host, "backup")
-    applications = [*_list_hba_addresses(cluster, host, "balancer"), *host.settings.patroni_application_networks]
+    balancers = _list_hba_addresses(cluster, host, "balancer")
+    applications = [*balancers, *host.settings.patroni_application_networks]
     named, sites = "verify-full", host.settings.patroni_replication_networks
     # If the collection's exporters are disabled, `monitor` may be an unrelated user.
     reserved = [
@@ -416,6 +417,8 @@ def _build_hba_rules(cluster: Cluster, host: ClusterHost) -> list[str]:
         *build_allow_rules("all", LIMITED, backups, "verify-ca"),
         f"host all {','.join(reserved)} all reject",
         "host replication all all reject",
+        # For the probe in hold.lua, which would otherwise be logged. The role does not exist, and template0 accepts no connections.
+        *(f"hostnossl template0 holdfast_probe {address} scram-sha-256" for address in balancers),
         *host.settings.patroni_hba,
         *build_allow_rules(
             "all", "all", applications, "verify-ca" if host.settings.patroni_client_certificates else ""

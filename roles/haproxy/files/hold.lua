@@ -6,7 +6,7 @@
 -- login succeeds, so applications would see errors during a failover. A queued connection is only delayed until there is a new primary.
 --
 -- A server that is marked up may have failed since its last check, so it is selected only after it has answered a probe. A login to
--- a frozen server would otherwise fail when the server is marked down. A connection to an unreachable host would wait for the connect
+-- a frozen or stopping server would otherwise fail. A connection to an unreachable host would wait for the connect
 -- timeout, and if the server is marked down in the meantime, HAProxy 3.0 never closes or redispatches it.
 -- A refused probe takes long to fail, because HAProxy retries it three times at one-second intervals
 -- (CONN_RETRIES in hlua.c). Probes therefore run as background tasks, and all queued connections share their results.
@@ -22,8 +22,12 @@ local EVERY = 0.1                     -- seconds between probes of a server, and
 local AT_ONCE = 40                    -- maximum number of concurrent probes per server
 
 local PROBE_TIMEOUT = 5               -- seconds to wait for the response to a probe
--- PostgreSQL responds to a GSSENCRequest with one byte, and logs nothing if the client then disconnects (manual, "Message Formats").
-local REQUEST = string.pack(">I4I4", 8, 80877104)
+-- A StartupMessage (PostgreSQL manual, "Message Formats"). pg_hba.conf makes the server ask this nonexistent user for a password,
+-- and the server logs nothing if the client then disconnects.
+local PARAMETERS = "user\0holdfast_probe\0database\0template0\0\0"
+local REQUEST = string.pack(">I4I4", 8 + #PARAMETERS, 3 << 16) .. PARAMETERS
+-- The SQLSTATE field with which a server that is starting, shutting down or recovering from a crash rejects a login.
+local CANNOT_CONNECT_NOW = "\0C57P03\0"
 
 local trials = {}  -- probes by address: last start time, last success time and number in progress
 
@@ -48,10 +52,12 @@ end
 local function try(trial, address, port)
   local socket = core.tcp()
   socket:settimeout(PROBE_TIMEOUT)
-  local responded = socket:connect(address, port) and socket:send(REQUEST) and socket:receive(1)
+  local header = socket:connect(address, port) and socket:send(REQUEST) and socket:receive(5)
+  -- Unread data would make close() reset the connection, which the server logs.
+  local body = header and socket:receive(string.unpack(">I4", header, 2) - 4)
   socket:close()
   trial.running = trial.running - 1
-  if responded then
+  if body and not body:find(CANNOT_CONNECT_NOW, 1, true) then
     trial.succeeded = now()
   end
 end

@@ -19,6 +19,9 @@ from .conftest import ROOT
 
 # Seconds, including a margin for busy machines. HAProxy's built-in retries after a refused connection would take 2.5 s.
 SOON = 1.5
+# The responses of PostgreSQL 17 to a StartupMessage, the second one shortened.
+PASSWORD_REQUEST = b"R\0\0\0\x17\0\0\0\x0aSCRAM-SHA-256\0\0"
+SHUTTING_DOWN = b"E\0\0\0\x13SFATAL\0C57P03\0\0"
 CONFIGURATION = """
 global
     stats socket {directory}/admin.sock level admin
@@ -55,8 +58,8 @@ backend replicas
 
 
 @contextlib.contextmanager
-def listening(port: int) -> Iterator[None]:
-    """A server that greets who connects."""
+def listening(port: int, greeting: bytes = PASSWORD_REQUEST) -> Iterator[None]:
+    """A server that responds to the first message of each client."""
     server = socket.create_server(("127.0.0.1", port))
 
     def greet() -> None:
@@ -64,7 +67,8 @@ def listening(port: int) -> Iterator[None]:
             while True:
                 link, _address = server.accept()
                 with link, contextlib.suppress(OSError):
-                    link.sendall(b"hello")
+                    link.recv(1024)
+                    link.sendall(greeting)
 
     thread = threading.Thread(target=greet)
     thread.start()
@@ -130,7 +134,7 @@ class Balancer:
         with socket.create_connection(("127.0.0.1", front or self.front), timeout=60) as link:
             # A client that speaks first, as those of PostgreSQL do.
             link.sendall(b"startup")
-            assert link.recv(5) == b"hello"
+            assert link.recv(1024) == PASSWORD_REQUEST
         return time.monotonic() - begun
 
     def servers(self, backend: str) -> dict[str, dict[str, str]]:
@@ -212,12 +216,14 @@ def test_another_primary_is_used_although_the_old_one_refuses(balancer: Balancer
     assert soon(attempt)
 
 
-def test_frozen_primary_gets_no_connection(balancer: Balancer) -> None:
-    """Its kernel accepts connections. A login that was routed to it would fail, and PgBouncer would then reject all clients."""
+@pytest.mark.parametrize("is_frozen", [True, False], ids=["frozen", "shutting down"])
+def test_primary_that_cannot_complete_a_login_gets_no_connection(balancer: Balancer, is_frozen: bool) -> None:
+    """It accepts TCP connections. A login that was routed to it would fail, and PgBouncer would then reject all clients."""
 
     def attempt() -> float:
         with contextlib.ExitStack() as stack:
-            stack.enter_context(socket.create_server(("127.0.0.1", balancer.one)))
+            address = ("127.0.0.1", balancer.one)
+            stack.enter_context(socket.create_server(address) if is_frozen else listening(balancer.one, SHUTTING_DOWN))
             old = stack.enter_context(contextlib.ExitStack())
             old.enter_context(listening(balancer.check_one))
             balancer.await_up("members", "node1")

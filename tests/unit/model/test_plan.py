@@ -170,6 +170,7 @@ def test_pg_hba_admits_each_user_only_from_its_networks() -> None:
         f"hostssl all holdfast_limited 192.0.2.4/32 {trusted}",
         "host all postgres,replicator,rewinder,dumper,restorer,holdfast_limited all reject",
         "host replication all all reject",
+        "hostnossl template0 holdfast_probe 192.0.2.2/32 scram-sha-256",
         f"hostssl all all 192.0.2.2/32 {trusted}",
         f"hostssl all all 198.51.100.0/24 {trusted}",
     ]
