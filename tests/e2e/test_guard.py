@@ -8,7 +8,8 @@ import time
 
 import pytest
 from support.faults import catalog, injectors
-from support.faults.targets import Machine, wait_until_clear
+from support.faults.targets import FaultTargets, Machine, wait_until_clear
+from support.faults.trials import FAST_FAILOVER_LIMIT
 from support.lab import Lab, eventually
 from support.ledger import Ledger
 from support.snapshots import POSTGRESQL
@@ -114,6 +115,35 @@ def test_hung_primary_does_not_fail_over_without_the_guard(lab: Lab) -> None:
             # The ledger waits for its client, which may be blocked by the stopped server.
             fault.revert()
     targets.await_health(180)
+
+
+def test_frozen_patroni_is_restarted_without_a_failover(lab: Lab) -> None:
+    targets = lab.fault_targets()
+    primary = targets.primary()
+    postmaster = primary.read_postmaster_pid()
+    with Ledger.reconnecting(lab) as ledger:
+        stopped = time.time()
+        fault = injectors.signal_service("patroni", FaultTargets.primary, "STOP")(targets)
+        time.sleep(catalog.PAST_TTL)
+        assert ledger.downtime(stopped) < FAST_FAILOVER_LIMIT
+        fault.revert()
+    assert ledger.lost() == []
+    assert "restarting it" in guard_log(primary)
+    assert (targets.primary(), primary.read_postmaster_pid()) == (primary, postmaster)
+
+
+def test_frozen_patroni_fails_over_without_the_guard_and_loses_no_write(lab: Lab) -> None:
+    targets = lab.fault_targets()
+    primary = targets.primary()
+    primary.shell("systemctl stop patroni-guard")
+    with Ledger.reconnecting(lab) as ledger:
+        fault = injectors.signal_service("patroni", FaultTargets.primary, "STOP")(targets)
+        time.sleep(HANG_SECONDS)
+        assert ledger.downtime(time.time() - 5) < 5
+        fault.revert()
+        targets.await_health(180)
+    assert ledger.lost() == []
+    assert targets.primary() != primary
 
 
 def test_guard_keeps_the_primary_if_no_replica_can_be_promoted(lab: Lab) -> None:

@@ -102,7 +102,8 @@ def test_watchdog_resets_a_frozen_primary_but_not_one_that_steps_down(machine: V
     promote(machine)
     with Ledger(functools.partial(lab.connect, lab.addresses["node1"])) as ledger:
         assert eventually(lambda: ledger.acknowledged, bool)
-        shell.check_output("systemctl kill --kill-whom=main --signal=STOP patroni")
+        # The guard would restart Patroni before the watchdog's timeout.
+        shell.check_output("systemctl stop patroni-guard && systemctl kill --kill-whom=main --signal=STOP patroni")
         assert eventually(machine.boot_id, boot.__ne__) != boot
         machine.power_off()
         machine.power_on()

@@ -23,7 +23,7 @@ def test_reverted_primary_waits_for_its_replicas(lab: Lab) -> None:
     lab.sql("INSERT INTO marks VALUES ('after')")
     # Frozen replicas cannot take over while the primary stops.
     for host in replicas:
-        host.check_output("systemctl kill --kill-whom=main --signal=STOP patroni")
+        host.check_output("systemctl stop patroni-guard && systemctl kill --kill-whom=main --signal=STOP patroni")
     primary.check_output(f"systemctl stop patroni && rm -r {DATA} && mv {DATA}.snapshot {DATA}")
     primary.check_output("systemctl start --no-block patroni patroni-guard")
     journal = eventually(lambda: primary.check_output("journalctl --unit=patroni"), lambda text: "may lack" in text, 20)

@@ -29,6 +29,11 @@ class PatroniError(Exception):
         self.problem = found
         self.status = status
 
+    @property
+    def network_error(self) -> object:
+        """The exception that caused the failure, if any, without urllib's wrapper."""
+        return getattr(self.__cause__, "reason", self.__cause__)
+
 
 class UntrustedCertificateError(PatroniError):
     """The member's certificate failed verification, so retrying will not help."""
@@ -115,7 +120,7 @@ class PatroniClient:
         def is_transient(error: PatroniError) -> bool:
             # In patroni/api.py, a PATCH gets 409 if it loses the compare-and-set, and a reload that changes a TLS option
             # closes the listening socket, which resets the connections in its queue. Only a POST is not idempotent.
-            reset = isinstance(getattr(error.__cause__, "reason", error.__cause__), ConnectionResetError)
+            reset = isinstance(error.network_error, ConnectionResetError)
             return error.status == 401 or (method != "POST" and (error.status == 409 or reset))
 
         return retry(

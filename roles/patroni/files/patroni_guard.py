@@ -7,7 +7,7 @@ The guard continuously probes the local server and file systems, and records per
 another member can take over, it stops Patroni, forcibly if necessary, to release the leader lock. It restarts Patroni once the host has
 stayed healthy for a while. The guard needs no controller. It takes no action if etcd is unreachable, which Patroni handles.
 
-On every member, it also terminates the largest session when the host is about to run out of memory.
+On every member, it also restarts a frozen Patroni, and terminates the largest session when the host is about to run out of memory.
 """
 
 from __future__ import annotations
@@ -202,6 +202,7 @@ class PatroniService:
 
     def __init__(self, stop_seconds: float) -> None:
         self._stop_seconds = stop_seconds
+        self._process, self._cpu_ticks, self._idle_deadline = 0, 0, Deadline(0)
 
     @staticmethod
     def _run_systemctl(*words: str) -> str:
@@ -217,6 +218,25 @@ class PatroniService:
     def start(self) -> None:
         """Start Patroni."""
         self._run_systemctl("start", "--no-block", UNIT)
+
+    def is_idle(self, seconds: float) -> bool:
+        """Return whether Patroni has used no CPU time for `seconds`. Call this regularly. It is true at most once per period."""
+        ticks = read_cpu_ticks(self._process)
+        if ticks == self._cpu_ticks and not self._idle_deadline.is_expired:
+            return False
+        is_idle = ticks == self._cpu_ticks != 0
+        if not ticks:
+            self._process = int(self._run_systemctl("show", "--property=MainPID", "--value", UNIT))
+        self._cpu_ticks, self._idle_deadline = read_cpu_ticks(self._process), Deadline(seconds)
+        return is_idle
+
+    def kill_if_still_idle(self) -> bool:
+        """Kill Patroni, but not PostgreSQL, if it has not run since is_idle() was called. Return whether it was killed."""
+        # Patroni stops its REST API first, and can then wait a long time for PostgreSQL's shutdown.
+        if self.read_unit_state() != "active" or read_cpu_ticks(self._process) != self._cpu_ticks:
+            return False
+        os.kill(self._process, signal.SIGKILL)
+        return True
 
     def _find_cgroup(self) -> str:
         """Return the path to the unit's cgroup.procs, which includes PostgreSQL because Patroni starts it."""
@@ -266,6 +286,16 @@ def read_process_name(process: int) -> str:
             return stream.read().strip()
     except OSError:
         return ""
+
+
+def read_cpu_ticks(process: int) -> int:
+    """Return the CPU time of all threads of a process in clock ticks (proc_pid_stat(5)), or 0 if it has exited."""
+    try:
+        with open(f"/proc/{process}/stat", encoding="utf-8", errors="replace") as stream:
+            user, system = stream.read().rpartition(")")[2].split()[11:13]
+    except OSError:
+        return 0
+    return int(user) + int(system)
 
 
 def kill_session_if_memory_low(minimum: int, signalled: set[int]) -> None:
@@ -393,6 +423,7 @@ class FailoverGuard(MemberMonitor):
 
     def run_cycle(self) -> None:
         """Run one monitoring cycle."""
+        self.restart_frozen_patroni()
         self.wake_patroni_after_clock_jump()
         found = self._run_probes()
         is_stopped = any(finding.is_stopped for finding in found)
@@ -409,6 +440,18 @@ class FailoverGuard(MemberMonitor):
         elif self._last_log_key:
             self._log_if_changed("", "all health checks are passing again")
             self._revoke_etcd_lease()
+
+    def restart_frozen_patroni(self) -> None:
+        """Kill Patroni if it neither runs nor responds. systemd starts it again, usually before its leader lock expires."""
+        seconds = self._settings["timeout"]
+        # A request in every cycle would cost a TLS handshake.
+        if not self._service.is_idle(seconds):
+            return
+        try:
+            agent.create_patroni_client(self._read_patroni_config(), seconds).get("/config")
+        except PatroniError as error:
+            if isinstance(error.network_error, TimeoutError) and self._service.kill_if_still_idle():
+                print(f"Patroni has not run or responded for {2 * seconds:g} s: restarting it", flush=True)
 
     def wake_patroni_after_clock_jump(self) -> None:
         """Wake Patroni if the system clock has jumped.

@@ -75,6 +75,7 @@ argument_specs:
         description:
           - Whether to run the guard agent on each host. The guard triggers a failover if the postmaster stops accepting connections, or if the data or WAL
             file system is full, read-only or unresponsive. Patroni does not detect these faults.
+          - The guard also restarts a frozen Patroni process.
           - The guard agent triggers a failover only if another member can take over, and never stops more than one member at a time.
         type: bool
         default: true
@@ -83,7 +84,7 @@ argument_specs:
         type: float
         default: 1
       patroni_guard_timeout:
-        description: Timeout for the guard agent's PostgreSQL connection check, in seconds.
+        description: Timeout for the guard agent's checks of PostgreSQL and Patroni, in seconds.
         type: float
         default: 3
       patroni_guard_disk_timeout:

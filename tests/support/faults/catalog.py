@@ -17,8 +17,8 @@ from support.faults.targets import FaultTargets
 POSTGRESQL_WAL = "/var/lib/postgresql/*/*/pg_wal"
 POSTGRESQL_TABLES = "/var/lib/postgresql/*/*/base"
 ETCD_DATA = "/var/lib/etcd/*"
-# If a clock step makes Patroni oversleep, this is only visible once the leader lock expires (ttl, 20 s).
-CLOCK_HOLD = 25.0
+# If Patroni is frozen or oversleeps, the consequences are only visible once the leader lock expires (ttl, 20 s).
+PAST_TTL = 25.0
 
 
 class EndCondition(Enum):
@@ -95,9 +95,7 @@ PROCESSES = [
     ),
     Fault("Valkey replica killed", "kill -9 of a Valkey replica", b.signal_valkey_server("slave", "KILL")),
     Fault("postmaster stopped", "SIGSTOP of the primary's postmaster", b.signal_postmaster("STOP"), 10),
-    _build_service_fault(
-        "primary's Patroni", "patroni", FaultTargets.primary, "STOP", hold=40, until=EndCondition.MOVED, freezes=True
-    ),
+    _build_service_fault("primary's Patroni", "patroni", FaultTargets.primary, "STOP", hold=PAST_TTL, freezes=True),
     _build_service_fault("etcd follower", "etcd", _find_etcd_follower, "STOP", hold=6),
     _build_service_fault("etcd leader", "etcd", FaultTargets.etcd_leader, "STOP", hold=6),
     _build_service_fault("PgBouncer", "pgbouncer", b.find_vip_holder, "STOP", hold=8),
@@ -243,14 +241,14 @@ STORES = [
         "clock stepped forward",
         "the clock of the primary's Patroni, guard and PostgreSQL is an hour ahead",
         b.step_clock("+1h"),
-        CLOCK_HOLD,
+        PAST_TTL,
         chance=False,
     ),
     Fault(
         "clock stepped back",
         "the clock of the primary's Patroni, guard and PostgreSQL is an hour behind",
         b.step_clock("-1h"),
-        CLOCK_HOLD,
+        PAST_TTL,
         chance=False,
     ),
 ]

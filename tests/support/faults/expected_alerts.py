@@ -74,10 +74,7 @@ EXPECTED_ALERTS = {
     "Valkey primary down": _VALKEY,
     "Valkey replica killed": _expect_restart("valkey-server"),
     "postmaster stopped": ExpectedAlert("GuardStoppedMember"),
-    "primary's Patroni stopped": ExpectedAlert(
-        "PostgreSQLMemberDown",
-        critical=("PostgreSQLTwoPrimaries", "PostgreSQLCommitsBlocked", "PostgreSQLReplicaBroken"),
-    ),
+    "primary's Patroni stopped": _expect_restart("patroni.service"),
     "etcd follower stopped": ExpectedAlert("EtcdMemberDown"),
     "etcd leader stopped": ExpectedAlert("EtcdMemberDown"),
     "PgBouncer stopped": ExpectedAlert("RouteDown", critical=_ROUTES),

@@ -19,7 +19,7 @@ from support.faults.report import Trial
         ("primary's host killed", trials.ROUTES[:1], "node2", False),
         ("primary partitioned from etcd", trials.ROUTES, "node1", True),
         ("primary's host paused", (), "node2", True),
-        ("primary's Patroni stopped", trials.ROUTES, "node1", False),
+        ("primary's host paused", trials.ROUTES, "node1", False),
         ("Valkey primary down", trials.ROUTES, "node1", False),
         ("Valkey primary down", trials.SHARDS, "node1", True),
         ("power loss", (), "node1", True),

@@ -1,9 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The guard's disk probe, clock check and configuration reload."""
+"""The guard's disk probe, clock check, check for a frozen Patroni, and configuration reload."""
 
 from __future__ import annotations
 
 import os
+import signal
+import subprocess
+import sys
 from collections.abc import Callable
 from pathlib import Path
 from types import ModuleType
@@ -65,6 +68,40 @@ def test_patroni_is_woken_once_per_clock_jump(
     for _inspect in range(5):
         guard.wake_patroni_after_clock_jump()
     assert len(woken) == 2, "again where Patroni did not answer, then no more"
+
+
+@pytest.mark.parametrize(
+    ("state", "resumes", "is_killed"),
+    [("active", False, True), ("active", True, False), ("deactivating", False, False)],
+)
+def test_only_a_process_that_stays_frozen_is_killed(
+    program: ModuleType, monkeypatch: pytest.MonkeyPatch, state: str, resumes: bool, is_killed: bool
+) -> None:
+    def wait_for_cpu_time() -> None:
+        before = program.read_cpu_ticks(process.pid)
+        assert program.wait_until(lambda: program.read_cpu_ticks(process.pid) > before, 30, 0.01)
+
+    with subprocess.Popen([sys.executable, "-c", "while True: pass"]) as process:
+        try:
+            service = program.PatroniService(8)
+            properties = {"--property=MainPID": str(process.pid), "--property=ActiveState": state}
+            monkeypatch.setattr(service, "_run_systemctl", lambda _verb, name, *_words: properties[name])
+            for _check in range(2):
+                wait_for_cpu_time()
+                assert not service.is_idle(0)
+            process.send_signal(signal.SIGSTOP)
+            os.waitpid(process.pid, os.WUNTRACED)
+            service.is_idle(0)
+            assert service.is_idle(60)
+            assert not service.is_idle(60), "once per period"
+            if resumes:
+                process.send_signal(signal.SIGCONT)
+                wait_for_cpu_time()
+            assert service.kill_if_still_idle() == is_killed
+            if is_killed:
+                assert process.wait(30) == -signal.SIGKILL
+        finally:
+            process.kill()
 
 
 def test_rotated_password_is_reloaded(program: ModuleType, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
