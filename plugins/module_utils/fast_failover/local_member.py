@@ -42,26 +42,26 @@ def read_process_stat(process: str) -> tuple[str, str]:
 
 
 def probe_server(address: str, port: int, seconds: float) -> bool:
-    """Return whether a PostgreSQL server or its host responds. False is returned only after `seconds`.
+    """Return whether a PostgreSQL server responds, or its host still refuses connections after `seconds`. False takes that long.
 
     The kernel of a frozen host can accept a connection, so this waits for the server to close it, which the server does not log.
+    A host that is going down refuses connections between the end of its processes and that of its network.
     """
-    deadline = Deadline(max(seconds, CONNECT_SECONDS))
+    deadline, is_refused = Deadline(max(seconds, CONNECT_SECONDS)), False
     while not deadline.is_expired:
-        attempt = Deadline(min(CONNECT_SECONDS, deadline.remaining))
+        attempt = Deadline(CONNECT_SECONDS if is_refused else min(CONNECT_SECONDS, deadline.remaining))
         try:
             with socket.create_connection((address, port), attempt.remaining + 0.01) as link:
                 link.shutdown(socket.SHUT_WR)
                 link.settimeout(deadline.remaining + 0.01)
                 link.recv(1)
-        except (ConnectionRefusedError, ConnectionResetError):
-            return True
-        except OSError:
-            # Errors such as "no route to host" come from the network, not from the host.
+        except OSError as error:
+            # Other errors, such as "no route to host", come from the network.
+            is_refused = isinstance(error, (ConnectionRefusedError, ConnectionResetError))
             attempt.wait_to_retry(attempt.remaining)
         else:
             return True
-    return False
+    return is_refused
 
 
 class LocalMember:

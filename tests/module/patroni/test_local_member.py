@@ -41,7 +41,7 @@ def test_hung_postmaster_does_not_respond_and_is_killed_with_its_backends(deploy
 
     assert eventually(list_survivors, lambda found: not found, 10) == []
     # A refused connection shows that the host is reachable.
-    assert local_member.probe_server("127.0.0.1", server.port, 30)
+    assert local_member.probe_server("127.0.0.1", server.port, 1)
     # PostgreSQL does not start while its lock file names a process that has not been reaped.
     assert not eventually(lambda: os.path.exists(f"/proc/{postmaster}"), lambda exists: not exists, 10)
     server.start()
