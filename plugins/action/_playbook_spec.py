@@ -26,6 +26,7 @@ from ..plugin_utils.arguments import parse_argument_spec
 from ..plugin_utils.model import role_specs, type_checks
 from ..plugin_utils.model.cluster import GROUPS
 from ..plugin_utils.model.inventory import load_inventory_host
+from ..plugin_utils.model.variables import convert_scalars
 from ..plugin_utils.outdated import REMOVED_VARIABLES, REMOVED_WORKLOAD, OldReleaseError, reject_renamed_variables
 from ..plugin_utils.playbook_spec import host_policy as policies
 from ..plugin_utils.playbook_spec import names, specification, usage, values
@@ -182,15 +183,15 @@ def find_outdated_settings(hosts, custom):
 
 
 def find_type_errors(given, roles):
-    """Yield an error message for each role variable passed in `--extra-vars` with the wrong type.
+    """Yield an error message for each role variable in `--extra-vars` that cannot be converted to its type.
 
     Templated values are skipped, because the preflight checks validate them after evaluation.
     """
     for declared in roles.values():
         for name in sorted(set(given) & declared.keys()):
-            value = builtin_types.to_builtin(given[name])
+            option = declared[name]
+            value = convert_scalars(builtin_types.to_builtin(given[name]), option)
             if "{{" not in str(value):
-                option = declared[name]
                 yield from map(
                     str, type_checks.find_type_errors(name, value, option, secret=role_specs.is_secret_variable(option))
                 )

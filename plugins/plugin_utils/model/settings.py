@@ -451,13 +451,13 @@ class Settings(CommonSettings, PostgresqlSettings, BalancerSettings, BackupSetti
     variables: Variables
 
     def evaluate_variable(self, name: str) -> object:
-        """Return a role variable without converting it, for code that treats all variables alike. Raises VariableError."""
+        """Return a role variable without checking its type, for code that treats all variables alike. Raises VariableError."""
         compute = DECLARED[name].compute if name not in self.variables else None
         return compute(self) if compute else self.variables[name]
 
     @cached_property
     def inventory_overrides(self) -> Document:
-        """The role variables that the inventory sets, unconverted and sorted by name, unless they cannot be evaluated."""
+        """The role variables that the inventory sets, unchecked and sorted by name, unless they cannot be evaluated."""
         found = {}
         for name in sorted(self.variables.user_defined_names & role_specs.index_options_by_name().keys()):
             with contextlib.suppress(VariableError):

@@ -1,17 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Check role variables against their declared types.
-
-ansible-core's validate_argument_spec accepts a string for a number or a boolean and passes it to the role unconverted
-(plugins/action/validate_argument_spec.py), so "false" evaluates to true in a template.
-"""
+"""Check role variables against their declared types, after variables.convert_scalars has converted what it can."""
 
 from __future__ import annotations
 
-import contextlib
 import re
 from collections.abc import Iterator, Mapping
-
-from ansible.module_utils.common.parameters import DEFAULT_TYPE_VALIDATORS
 
 from ..grammar.matching import Grammar, Syntax, Violation
 from .role_specs import ALIASES, OptionSpec, index_options_by_name
@@ -28,11 +21,6 @@ _TYPES: dict[str, tuple[type, ...]] = {
 _TYPE_NAMES = {"int": "an integer", "float": "a number", "bool": "true or false", "list": "a list", "dict": "a mapping"}
 # The preflight action converts these variables through its own argument spec.
 _CONVERTED_PREFIX = "preflight_"
-_REMEDIES = {
-    "int": "In a template, append | int.",
-    "float": "In a template, append | float.",
-    "bool": "In an INI inventory, use True or False; in a template, append | bool.",
-}
 
 
 def find_type_errors(name: str, value: object, option: OptionSpec, *, secret: bool = False) -> Iterator[Violation]:
@@ -65,16 +53,14 @@ def _describe_mismatch(place: str, value: object, kind: str, secret: bool) -> Vi
     else:
         found = f"the string {str(value)!r}" if isinstance(value, str) else repr(value)
     variable = re.split(r"[.[]", place)[0]
-    how = f"On the command line, use JSON: -e '{{\"{variable}\": ...}}'."
-    more = f" {_REMEDIES[kind]}" if kind in _REMEDIES else ""
-    return Violation(place, found, _TYPE_NAMES[kind], how + more)
+    remedy = f"Correct {variable}."
+    if kind in ("list", "dict"):
+        remedy += f" On the command line, use JSON: -e '{{\"{variable}\": ...}}'."
+    return Violation(place, found, _TYPE_NAMES[kind], remedy)
 
 
 def convert_variable(name: str, value: object, syntax: Syntax | None = None) -> object:
-    """Return a role variable's value in the type of its specification. Raises VariableError if that is not possible.
-
-    This accepts more than find_type_errors, so that a quoted number does not block an emergency operation that deploys nothing.
-    """
+    """Return a role variable's value in the type of its specification. Raises VariableError if that is not possible."""
     option = index_options_by_name()[name]
     kind = option.get("type", "str")
     # An empty key in YAML is null. It must not silently turn a number or a list that has a default into nothing.
@@ -99,13 +85,10 @@ def _convert_value(place: str, value: object, option: OptionSpec, syntax: object
         return value | {
             key: _convert_value(f"{place}.{key}", value.get(key), known[key], grammars.get(key)) for key in keys
         }
-    if kind == "raw" or (kind == "float" and isinstance(value, int) and not isinstance(value, bool)):
+    if kind == "raw" or (kind in ("int", "float", "bool") and isinstance(value, _TYPES[kind])):
         return value
-    if kind not in ("list", "dict") and value is not None and not isinstance(value, list | dict):
-        if kind not in _TYPES:
-            return value if isinstance(syntax, Grammar) and syntax.scalars else str(value)
-        with contextlib.suppress(TypeError, ValueError):
-            return DEFAULT_TYPE_VALIDATORS[kind](value)
+    if kind not in _TYPES and value is not None and not isinstance(value, list | dict):
+        return value if isinstance(syntax, Grammar) and syntax.scalars else str(value)
     # The value is not shown, because it may be a secret.
     found = "empty" if value is None else "of the wrong type"
     raise TypeError(f"{place} is {found} (expected {_TYPE_NAMES.get(kind, 'text')})")

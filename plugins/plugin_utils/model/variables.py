@@ -5,9 +5,12 @@
 # pylint: disable=bad-exception-cause
 from __future__ import annotations
 
+import contextlib
+import math
 from functools import cached_property
 
 from ansible.errors import AnsibleError
+from ansible.module_utils.common.parameters import DEFAULT_TYPE_VALIDATORS
 from ansible.template import Templar
 
 from ...module_utils.errors import OperationError
@@ -31,9 +34,33 @@ class VariableError(OperationError):
         self.name, self.reason = name, reason
 
 
+def convert_scalars(value: object, option: role_specs.OptionSpec) -> object:
+    """Return a value with its numbers and booleans, at any depth, in the types of its argument specification (option).
+
+    `-e NAME=VALUE` passes a string. ansible-core's validate_argument_spec converts only a copy of it
+    (plugins/action/validate_argument_spec.py), so "false" would be true in a template. This function uses the same rules.
+    A value that cannot be converted is returned unchanged, for type_checks to report.
+    """
+    kind, known = option.get("type", "str"), option.get("options") or {}
+    if isinstance(value, dict):
+        return {key: convert_scalars(inner, known[key]) if key in known else inner for key, inner in value.items()}
+    if isinstance(value, list):
+        return [convert_scalars(inner, {"type": option.get("elements", "raw"), "options": known}) for inner in value]
+    if kind not in ("int", "float", "bool") or isinstance(value, bool):
+        return value
+    # YAML reads 6 as an integer. Both ways of passing it must produce the same configuration files.
+    if kind == "float" and str(value).lstrip("+-").isdecimal():
+        kind = "int"
+    with contextlib.suppress(TypeError, OverflowError):
+        if math.isfinite(converted := DEFAULT_TYPE_VALIDATORS[kind](value)):
+            return converted
+    return value
+
+
 class Variables:
     """A host's variables layered over the role defaults, evaluated lazily and returned as plain data.
 
+    The numbers and booleans of role variables have their declared types.
     raw holds the variables as Ansible has merged them. A variable that cannot be evaluated raises VariableError.
     """
 
@@ -67,7 +94,8 @@ class Variables:
 
     def __getitem__(self, name: str) -> object:
         if name not in self._values:
-            self._values[name] = self._render_template(name)
+            value, option = self._render_template(name), role_specs.index_options_by_name().get(name)
+            self._values[name] = convert_scalars(value, option) if option else value
         return self._values[name]
 
     def _render_template(self, name: str) -> object:

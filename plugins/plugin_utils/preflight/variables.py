@@ -154,7 +154,7 @@ def check_variable_values(host: ClusterHost) -> Iterator[Problem]:
         for place, found, allowed in wrong:
             yield Problem(place, found, allowed, f"Correct {name}.")
         if not wrong:
-            # Strings pass the validation as numbers or booleans, but the role would receive them unconverted.
+            # A string passes the validation as a list or a mapping, but the role would receive it unconverted.
             for one in type_checks.find_type_errors(name, given, option, secret=is_secret_variable(option)):
                 yield Problem(one.place, one.found, one.expected, one.remedy)
 

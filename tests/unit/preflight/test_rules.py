@@ -360,10 +360,12 @@ class TestVariables:
         assert sample.variables(**values).rules() == ["bad_value"]
 
     @pytest.mark.parametrize("values", [{"host_firewall": "false"}, {"etcd_quota_mebibytes": "4096"}])
-    def test_quoted_number_or_boolean_is_rejected(self, sample, values):
-        (name,) = values
-        problem = sample.variables(**values).only("bad_value")
-        assert (problem.subject, problem.found) == (name, f"the string {values[name]!r}")
+    def test_quoted_number_or_boolean_is_accepted(self, sample, values):
+        assert sample.variables(**values).rules() == []
+
+    def test_string_in_place_of_a_list_is_rejected(self, sample):
+        problem = sample.variables(valkey_save="60 100").only("bad_value")
+        assert (problem.subject, problem.found) == ("valkey_save", "the string '60 100'")
 
     def test_value_that_holds_secrets_is_not_shown(self, sample):
         problems = sample.variables(patroni_users=[{"long_sessions": "hunter2hunter2"}]).verdict().problems
