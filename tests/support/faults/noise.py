@@ -38,7 +38,9 @@ def stall_agent(machine: Machine) -> None:
 
 def stall_host(machine: Machine) -> None:
     """Stop all of a host's processes for one second."""
-    run("sh", "-ec", f"docker pause {machine.container}; sleep 1; docker unpause {machine.container}")
+    # On a busy machine, runc gives up ("unable to freeze") if one process is not scheduled in time.
+    pause = " || ".join([f"docker pause {machine.container}"] * 5)
+    run("sh", "-ec", f"{pause}; sleep 1; docker unpause {machine.container}")
 
 
 DISTURBANCES: tuple[Callable[[Machine], None], ...] = (interrupt_network, stall_agent, stall_host)
