@@ -149,6 +149,21 @@ def test_partitioned_balancer_gives_up_the_virtual_ip(targets: FaultTargets) -> 
     fault.revert()
 
 
+@pytest.mark.shared
+def test_balancer_that_cannot_hear_its_peers_gives_up_the_virtual_ip(lab: Lab, targets: FaultTargets) -> None:
+    holder = injectors.find_vip_holder(targets)
+    with Ledger.reconnecting(lab, 6432) as ledger:
+        started = time.time()
+        fault = injectors.drop_one_direction("INPUT", lambda _targets: holder)(targets)
+        time.sleep(FAST_FAILOVER_LIMIT + 5)
+        downtime = ledger.downtime(started)
+        fault.revert()
+        targets.await_health(180, spread=False)
+    print(f"{downtime:.1f} s of downtime")
+    assert downtime < FAST_FAILOVER_LIMIT
+    assert ledger.lost() == []
+
+
 def test_last_balancer_keeps_the_virtual_ip(targets: FaultTargets) -> None:
     holder = injectors.find_vip_holder(targets)
     for machine in targets.others(holder):

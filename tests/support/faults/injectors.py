@@ -215,11 +215,13 @@ def partition_from_peers(
     return _insert_drop_rules(machine, rules)
 
 
-def drop_one_direction(side: str) -> Callable[[FaultTargets], InjectedFault]:
-    """Drop the primary's incoming (INPUT) or outgoing (OUTPUT) peer traffic."""
+def drop_one_direction(
+    side: str, where: Callable[[FaultTargets], Machine] = FaultTargets.primary
+) -> Callable[[FaultTargets], InjectedFault]:
+    """Drop the incoming (INPUT) or outgoing (OUTPUT) peer traffic of a host, by default the primary."""
 
     def strike(lab: FaultTargets) -> InjectedFault:
-        machine = lab.primary()
+        machine = where(lab)
         letter = "s" if side == "INPUT" else "d"
         return _insert_drop_rules(
             machine, [f"{side} -{letter} {address}" for address in _list_peer_addresses(lab, machine)]
