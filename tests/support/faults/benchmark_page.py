@@ -51,6 +51,8 @@ HEAD = """# Failover downtime
 Downtime is the longest interval without an acknowledged write during an [injected fault](../faults.md).
 All times are in seconds. The hosts, clients and probes share two cores, so CPU contention affects the results.
 
+Results from 2026 predate [fast failover](operations.md#fast-failover), and apply to clusters where it is off.
+
 To add measurements to this page, run `make bench BENCH=failover` or `make faults`.
 
 In the fault names, `stopped` means frozen with `SIGSTOP`, and `down` means killed without a restart. An `isolated` host has no network,
@@ -89,7 +91,7 @@ PARTS = """
   On 2026-12-27, the test was changed to recreate the client after `CLUSTERDOWN`. Downtime was then at most 4.1 s in 18 trials.
 - Recovery was slower when the `power loss` test was repeated on 2026-12-31. Valkey took 22 to 25 s and PostgreSQL took 30 s,
   including the time to boot four hosts. After a power loss, Valkey primaries start without waiting for an election.
-- The `Valkey primary killed` results predate the [startup delay](../valkey_placement.md#restart-after-a-crash) for crashed primaries.
+- The `Valkey primary killed` results predate the [startup delay](../valkey_placement.md#restart-of-a-primary) for crashed primaries.
   With this delay, writes that use `WAIT` paused for 15 s, compared with 6 to 7 s without it.
 """
 AWAY = 5.0
