@@ -29,3 +29,4 @@ argument_specs:
         default: ""
 needs: [[backup, postgresql]]
 hosts: {uses: [backup, postgresql], requires: [first backup host], limit: any}
+advice: Run restore_drill.yml to verify that the backups can be restored.

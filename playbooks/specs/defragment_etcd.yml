@@ -8,3 +8,4 @@ argument_specs:
     options: {}
 needs: [[etcd]]
 hosts: {uses: [etcd], requires: [etcd]}
+advice: Run check.yml to verify the cluster's health.

@@ -30,3 +30,4 @@ argument_specs:
         default: 10
 needs: [[postgresql, valkey]]
 hosts: {uses: [etcd, postgresql, balancer, valkey], requires: [etcd, postgresql, balancer, valkey]}
+advice: Run check.yml to verify the cluster's health.

@@ -19,3 +19,4 @@ argument_specs:
 includes: [switchover]
 needs: [[etcd, postgresql, balancer, backup, valkey]]
 hosts: {uses: [all], requires: [all]}
+advice: Run check.yml to verify the cluster's health.

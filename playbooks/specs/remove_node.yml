@@ -29,3 +29,4 @@ target:
     backup: [pgbackrest]
 hosts: {uses: [all], requires: [all], limit: any}
 validation: {written_prefixes: [""], identity_checks: [same_peers, unused, deployed_vip]}
+advice: Delete the host from the inventory, then run check.yml.

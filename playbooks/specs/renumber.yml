@@ -13,3 +13,4 @@ needs: [[etcd, postgresql, balancer, backup, valkey]]
 hosts: {uses: [all], requires: [all]}
 # The hosts may still answer on their previous addresses.
 validation: {identity_checks: []}
+advice: Run check.yml to verify the cluster's health.

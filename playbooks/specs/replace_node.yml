@@ -22,3 +22,4 @@ target:
     valkey: [valkey]
     backup: [backup, pgbackrest]
 hosts: {uses: [all], requires: [all]}
+advice: Run check.yml to verify the cluster's health.

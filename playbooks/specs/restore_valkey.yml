@@ -39,3 +39,4 @@ argument_specs:
         default: 1000
 needs: [[backup], [valkey]]
 hosts: {uses: [first backup host], requires: [first backup host]}
+advice: Run check.yml to verify the cluster's health.

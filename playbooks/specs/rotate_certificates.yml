@@ -14,3 +14,4 @@ argument_specs:
 needs: [[etcd, postgresql, balancer, backup, valkey]]
 hosts: {uses: [all], requires: [etcd quorum]}
 validation: {written_prefixes: [""], identity_checks: [same_peers, deployed_vip]}
+advice: Run check.yml to verify the cluster's health.

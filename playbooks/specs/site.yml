@@ -27,3 +27,4 @@ argument_specs:
 tags: [backup, etcd, haproxy, host, monitoring, patroni, pgbackrest, pgbouncer, tls, valkey]
 hosts: {uses: [all], requires: [etcd quorum], limit: running}
 validation: {resolves_later: true}
+advice: Run endpoints.yml for the connection settings, and check.yml to verify the cluster's health.

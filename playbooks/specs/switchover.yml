@@ -44,3 +44,4 @@ needs: [[postgresql]]
 hosts: {uses: [etcd, postgresql, balancer], requires: [etcd quorum]}
 variants:
   - {option: switchover_engine, value: valkey, needs: [[valkey]], hosts: {uses: [valkey]}}
+advice: Run check.yml to verify the cluster's health.

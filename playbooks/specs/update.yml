@@ -23,3 +23,4 @@ tags: [balancer, etcd, patroni, pgbackrest, valkey]
 needs: [[etcd, postgresql, balancer, backup, valkey]]
 hosts: {uses: [etcd, postgresql, balancer, valkey, backup], requires: [etcd, postgresql, balancer, valkey, backup]}
 validation: {written_prefixes: [""]}
+advice: Run check.yml to verify the cluster's health.

@@ -23,3 +23,4 @@ argument_specs:
 includes: [site, switchover]
 needs: [[etcd, postgresql, balancer, backup, valkey]]
 hosts: {uses: [all], requires: [all]}
+advice: Run check.yml to verify the cluster's health.

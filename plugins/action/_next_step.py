@@ -14,6 +14,7 @@ from ansible.plugins.action import ActionBase
 
 from ..module_utils.errors import OperationError
 from ..modules._next_step import DOCUMENTATION
+from ..plugin_utils.ansible_adapter.callback import BriefCallback
 from ..plugin_utils.ansible_adapter.variables import get_untemplated_vars
 from ..plugin_utils.arguments import parse_argument_spec
 from ..plugin_utils.builtin_types import to_builtin
@@ -97,5 +98,8 @@ class ActionModule(ActionBase):
             elif isinstance(request, OperatorMessage):
                 result["msg"] = content = to_builtin(request.content)
                 result["changed"] |= request.announces_change and self._task.check_mode
-                self._display.display(content if isinstance(content, str) else yaml_dump(content, sort_keys=False))
+                if request.summary and BriefCallback.is_active:
+                    result["closing_summary"] = request.summary
+                else:
+                    self._display.display(content if isinstance(content, str) else yaml_dump(content, sort_keys=False))
             journal.history.append({"name": get_request_name(request), "result": answer})

@@ -52,7 +52,7 @@ class ActionModule(Normal):
             while not finished.wait(next_report.remaining):
                 next_report.restart()
                 for line in copy_action(self)._query_progress(task_vars) or [
-                    f"running for {format_duration(next_report.elapsed)}"
+                    f"{self._task.name}: running for {format_duration(next_report.elapsed)}"
                 ]:
                     if not finished.is_set():
                         DISPLAY.display(f"  {host}: {line}")

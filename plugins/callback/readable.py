@@ -2,23 +2,29 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Ansible's default output, with each error printed once as plain text."""
+"""Brief output, with each error printed once as plain text."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: readable
 type: stdout
-short_description: Print each error once, as plain text
+short_description: Print one line per stage, the changes and a summary
 version_added: 0.3.0
 author: The holdfast.persistence authors (@holdfast)
 description:
-  - The default callback prints an error twice, first with an excerpt of the playbook and then as part of the task result.
-    This callback prints only the error message and, if a command failed, its output.
+  - Prints each play with its duration and its changes, followed by a summary. Warnings, messages, progress and diffs are also shown.
+  - A play with the tag V(always) is left out if it is quick and changes nothing.
+  - A failed task is printed once, with its error message and, if a command failed, its output.
     Repeated errors are shortened to one line per host.
-  - If O(display_skipped_hosts=false), the heading of a play is omitted when all of its tasks are skipped.
-  - With the same setting, the tasks that only choose and load the steps of an operation are omitted.
-  - All other output is unchanged. Run with C(-v) to see the full result of a failed task.
+  - Run with C(-v) for the usual output of Ansible.
+options:
+  display_skipped_hosts:
+    description: Whether to print every play and task, including the skipped ones, instead of the brief output.
+    type: bool
+    default: false
+    env: [{name: ANSIBLE_DISPLAY_SKIPPED_HOSTS}]
+    ini: [{section: defaults, key: display_skipped_hosts}]
 extends_documentation_fragment:
   - ansible.builtin.default_callback
   - ansible.builtin.result_format_callback
@@ -26,10 +32,10 @@ requirements:
   - Set C(stdout_callback = holdfast.persistence.readable) in C(ansible.cfg).
 """
 
-from ..plugin_utils.ansible_adapter.callback import PlainErrorCallback
+from ..plugin_utils.ansible_adapter.callback import BriefCallback
 
 
-class CallbackModule(PlainErrorCallback):
+class CallbackModule(BriefCallback):
     """The callback plugin."""
 
     CALLBACK_NAME = "holdfast.persistence.readable"

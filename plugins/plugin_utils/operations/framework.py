@@ -107,10 +107,14 @@ class Step:
 
 @dataclass(frozen=True)
 class OperatorMessage:
-    """Text or structured data for the operator. In check mode, announces_change counts the message as a change."""
+    """Text or structured data for the operator. In check mode, announces_change counts the message as a change.
+
+    If there is a summary, the brief output ends with it instead of showing the content.
+    """
 
     content: str | Values
     announces_change: bool = False
+    summary: str = ""
 
 
 @dataclass(frozen=True)

@@ -41,7 +41,7 @@ class PlaybookSpec:
     An option may be omitted unless it is `required`. In each entry of required_groups, at least one group must have hosts. For a
     single-host playbook, target contains the `option` that selects the host, the `tags` that apply to each group, and
     optionally the `dead_option` that declares the host lost.
-    variants overrides `needs` and `hosts` when an `option` has a particular `value`.
+    variants overrides `needs` and `hosts` when an `option` has a particular `value`. advice is printed after a run that made changes.
     """
 
     playbook: str
@@ -55,6 +55,7 @@ class PlaybookSpec:
     hosts: HostPolicy
     variants: tuple[Mapping[str, Any], ...] = ()
     validation: ValidationPolicy = field(default_factory=ValidationPolicy)
+    advice: str = ""
 
 
 def parse_spec(playbook: str, content: Mapping[str, Any]) -> PlaybookSpec:
@@ -75,6 +76,7 @@ def parse_spec(playbook: str, content: Mapping[str, Any]) -> PlaybookSpec:
         hosts=HostPolicy(**content.get("hosts", {})),
         variants=tuple(content.get("variants", ())),
         validation=ValidationPolicy(**content.get("validation", {})),
+        advice=content.get("advice", ""),
     )
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -44,6 +45,7 @@ def run(context):
     context = yield Stage("last", {"skip": "a"})
     between = yield VariableQuery("between")
     yield OperatorMessage({"between": between, "hosts": context.hosts, "ping": result["ping"], "changed": result["changed"]})
+    yield OperatorMessage({"details": 1}, summary="All is well.")
 """
 FAILURE = """
 def run(context):
@@ -148,10 +150,11 @@ def test_procedure_runs_across_plays(run: Run) -> None:
     assert (done.returncode, done.stderr) == (0, "")
     assert sorted(lines[:2]) == ["all:a", "all:b"]
     assert lines[2:] == [*(f"{number}:a" for number in range(9)), "included:b"]
-    assert "\nb is the replica\n" in done.stdout
+    assert "b is the replica" in done.stdout.splitlines()
     assert "between:\n  b: 1\nhosts:\n- b\nping: '[1]'\nchanged: false" in done.stdout
-    assert done.stdout.count("TASK [Log]") == 10
+    assert re.search(r"^  changed a, b: Log$", done.stdout, re.MULTILINE)
     assert "next step" not in done.stdout
+    assert done.stdout.splitlines()[-2] == "All is well." and "details" not in done.stdout
     assert done.stdout.count("a: Run modules (retry 1 of 3)") == done.stdout.count("(retry") == 1
 
 

@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The output of failed tasks and skipped plays with the recommended ansible.cfg."""
+"""The output of playbooks with the recommended ansible.cfg."""
 
 from __future__ import annotations
 
 import os
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -20,7 +21,23 @@ PLAY = r"""
       when: false
 - name: Play without hosts
   hosts: all:!all
+- name: Changing play
+  hosts: one:two
+  gather_facts: false
+  connection: local
+  tasks:
+    - {name: Do nothing, ping: }
+    - {name: file | Create the database, create: }
+    - {name: Show a report, debug: {msg: {rows: 7}}, run_once: true}
+- name: Summarizing play
+  hosts: one
+  gather_facts: false
+  tasks:
+    - {name: Show a replaced report, debug: {msg: {replaced: true}}}
+    - {name: Summarize the run, debug: {msg: All is well.}}
+    - {name: Show a message, debug: {msg: Still working.}}
 - name: Failing play
+  tags: [failing]
   hosts: all
   gather_facts: false
   connection: local
@@ -37,8 +54,15 @@ PLAY = r"""
 """
 
 
-def run(directory: Path, *options: str) -> str:
+MODULE = """#!/bin/sh
+echo '{"changed": true, "changes": ["create database shop"], "warnings": ["The disk is slow."]}'
+"""
+
+
+def run(directory: Path, *options: str, status: int = 2) -> str:
     (directory / "play.yml").write_text(PLAY)
+    (directory / "library").mkdir()
+    (directory / "library/create").write_text(MODULE)
     environment = {
         **os.environ,
         **playbook.SETTINGS,
@@ -49,7 +73,7 @@ def run(directory: Path, *options: str) -> str:
     done = subprocess.run(
         command, cwd=directory, env=environment, input="", capture_output=True, text=True, check=False
     )
-    assert done.returncode == 2, done.stderr
+    assert done.returncode == status, done.stderr
     return done.stdout + done.stderr
 
 
@@ -68,9 +92,26 @@ def test_every_failed_host_is_named(output: str) -> None:
     assert "failed: [loop] (item=bad)" in output
 
 
-def test_play_heading_is_omitted_if_all_tasks_are_skipped(output: str) -> None:
-    headings = [line.rstrip("* ") for line in output.splitlines() if line.startswith(("PLAY [", "TASK ["))]
-    assert headings[:4] == ["PLAY [Play without hosts]", "PLAY [Failing play]", "TASK [fail]", "TASK [assert]"]
+def test_only_failed_tasks_have_a_heading(output: str) -> None:
+    headings = [line.rstrip("* ") for line in output.splitlines() if line.startswith(("PLAY ", "TASK ["))]
+    assert headings[:2] == ["TASK [fail]", "TASK [assert]"]
+    assert re.search(r"^Failed on command, loop, one, secret, two after .* failed=5 ", output, re.MULTILINE)
+
+
+def test_successful_run_shows_stages_changes_and_the_summary(tmp_path: Path) -> None:
+    text = re.sub(r" +[\d.]+ s\b", " TIME", run(tmp_path, "--skip-tags=failing", status=0))
+    # On a busy machine, a slow stage is announced first.
+    lines = [line for line in text.splitlines() if line.strip() and not line.endswith(" ...")]
+    assert {"Changing play TIME", "  changed one, two: Create the database", "    create database shop"} <= {*lines}
+    assert lines[-6:] == [
+        "        rows: 7",
+        "  one: Still working.",
+        "Summarizing play TIME",
+        "All is well.",
+        "Finished in TIME (changed=2 failed=0 unreachable=0).",
+        "[WARNING]: The disk is slow.",
+    ]
+    assert "replaced" not in text and "Do nothing" not in text
 
 
 def test_no_log_hides_the_command_output(output: str) -> None:

@@ -22,6 +22,7 @@ from . import planner, preconditions, steps
 from .planner import RestoreAssignments
 
 TASKS = "_restore_postgresql/tasks"
+TIMELINE_NOTE = "The timeline advances twice: when the recovery ends, and when Patroni promotes the restored server."
 CACHE_WARNING = (
     "Valkey was not changed, so its data is newer than the restored database. If you use Valkey as a cache, flush it. Otherwise, restore"
     " an earlier backup with restore_valkey.yml. To flush Valkey automatically during future restores, set restore_flush_valkey=true."
@@ -50,10 +51,11 @@ def run(context: Context) -> Procedure:
             yield OperatorMessage(CACHE_WARNING)
         if recovery_point:
             resumed = f"This run restored no data. It finished the earlier restore {work.state.id}"
-            yield OperatorMessage(
-                f"{'PostgreSQL was restored' if work.to_restore else resumed} to {recovery_point}. After you have verified the data,"
-                " rerun the playbook with -e restore_action=cleanup to delete any previous data directories."
+            summary = (
+                f"{'PostgreSQL was restored' if work.to_restore else resumed} to {recovery_point}. {TIMELINE_NOTE} After you have"
+                " verified the data, rerun the playbook with -e restore_action=cleanup to delete any previous data directories."
             )
+            yield OperatorMessage(summary, summary=summary)
 
 
 def restore_cluster(
