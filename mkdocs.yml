@@ -31,6 +31,7 @@ nav:
       - tutorial.md
       - lab.md
       - install.md
+      - small_clusters.md
       - production.md
       - comparison.md
   - How-to guides:

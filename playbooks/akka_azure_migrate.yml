@@ -11,7 +11,7 @@
   ansible.builtin.import_playbook: _common/lock.yml
 
 - name: Read the journal from Azure
-  hosts: backup[0]
+  hosts: "{{ groups | holdfast.persistence._backup_host }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
@@ -89,7 +89,7 @@
   when: not ansible_check_mode
 
 - name: Delete the archive
-  hosts: backup[0]
+  hosts: "{{ groups | holdfast.persistence._backup_host }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true

@@ -7,7 +7,7 @@
     __playbook: akka_export
 
 - name: Export an Akka.NET journal
-  hosts: backup[0]
+  hosts: "{{ groups | holdfast.persistence._backup_host }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true

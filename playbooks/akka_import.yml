@@ -10,7 +10,7 @@
   ansible.builtin.import_playbook: _common/lock.yml
 
 - name: Prepare to decrypt the archive
-  hosts: backup[0]
+  hosts: "{{ groups | holdfast.persistence._backup_host }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true

@@ -24,7 +24,7 @@
         fail_msg: >-
           Nothing was backed up. You requested {{ __options.backup_engines | join(', ') or 'all backups' }}. Configured backups:
           {{ __backup_now_all | join(', ') or 'none' }}. Physical PostgreSQL backups require
-          pgbackrest_repositories or a host in the backup group. Logical dumps and Valkey backups require a host in the backup group.
+          pgbackrest_repositories or a host in the backup group. Logical dumps and Valkey backups require such a host, backup_offsite or backup_dir.
         quiet: true
       vars:
         __backup_now_all: "{{ ansible_play_hosts | map('extract', hostvars, '__backup_now_engines') | flatten | unique }}"
@@ -34,7 +34,7 @@
       ansible.builtin.assert:
         that: ansible_play_hosts | map('extract', hostvars, ['cluster_plan', 'backup', 'has_offsite']) is any
         fail_msg: >-
-          Nothing was backed up. backup_upload requires a target in backup_offsite and the first backup host.
+          Nothing was backed up. backup_upload requires a target in backup_offsite and the host that takes the dumps.
           Define a target and run the playbook without --limit, or remove backup_upload.
         quiet: true
       run_once: true
@@ -51,7 +51,7 @@
     - name: Take the requested backups
       holdfast.persistence._backup_command:
         arguments: "{{ ['now', '--set', __backup_now_stamp.stdout, '--type', __options.backup_type, '--engines', __backup_now_engines | join(',')]
-          + (['--upload'] if __options.backup_upload and cluster_plan.backup.stores_files else [])
+          + (['--upload'] if __options.backup_upload and cluster_plan.backup.has_offsite else [])
           + (['--expire-protected'] if __options.confirm_expire == cluster_plan.name else []) }}"
       register: __program_result
       when:
@@ -62,6 +62,13 @@
       ansible.builtin.debug:
         msg: "{{ __program_result.output }}"
       when: __program_result.output is defined
+
+    - name: Summarize the backups
+      ansible.builtin.debug:
+        msg: >-
+          Backup set {{ __backup_now_stamp.stdout }} on {{ inventory_hostname }}:
+          {{ __program_result.output.made.values() | rejectattr('skipped') | map(attribute='message') | join('; ') }}.
+      when: __program_result.output is defined and not __program_result.output.skipped
 
     - name: Show the planned backups
       ansible.builtin.debug:

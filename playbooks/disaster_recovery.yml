@@ -63,7 +63,7 @@
   ansible.builtin.import_playbook: _site/pgbackrest.yml
 
 - name: Prepare the backup host
-  hosts: backup
+  hosts: backup:postgresql
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true

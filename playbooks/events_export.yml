@@ -7,7 +7,7 @@
     __playbook: events_export
 
 - name: Export an event store
-  hosts: backup[0]
+  hosts: "{{ groups | holdfast.persistence._backup_host }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true

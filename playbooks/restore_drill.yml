@@ -8,7 +8,7 @@
     __playbook: restore_drill
 
 - name: Run a restore drill
-  hosts: backup[0]
+  hosts: "{{ groups | holdfast.persistence._backup_host }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
@@ -30,6 +30,7 @@
               - --options
               - probes: "{{ cluster_plan.backup.drill_probes }}"
                 engines: "{{ __options.restore_drill_engines or omit }}"
+          register: __drill_result
       always:
         - name: Read the drill results
           holdfast.persistence._backup_command:
@@ -40,3 +41,8 @@
         - name: Show the drill results
           ansible.builtin.debug:
             msg: "{{ __program_result.output.summary }}"
+
+        - name: Summarize the drill
+          ansible.builtin.debug:
+            msg: "The drill {{ __drill_result.output.message }}."
+          when: __drill_result.output.message is defined

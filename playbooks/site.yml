@@ -45,6 +45,9 @@
 - name: Deploy Valkey
   ansible.builtin.import_playbook: _site/valkey.yml
 
+- name: Add the new Sentinels to the load balancers
+  ansible.builtin.import_playbook: _site/new_sentinels.yml
+
 - name: Clean up removed applications
   ansible.builtin.import_playbook: _site/remove_applications.yml
 

@@ -7,7 +7,7 @@
     __restorer: present
 
 - name: Run holdfast-backup
-  hosts: backup[0]
+  hosts: "{{ groups | holdfast.persistence._backup_host }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
@@ -52,7 +52,7 @@
     __restorer: absent
 
 - name: Check the holdfast-backup result
-  hosts: backup[0]
+  hosts: "{{ groups | holdfast.persistence._backup_host }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   tasks:

@@ -11,7 +11,7 @@ import contextlib
 import os
 from pathlib import Path
 
-from ansible.errors import AnsibleError
+from ansible.errors import AnsibleActionFail, AnsibleError
 from ansible.module_utils.common.yaml import yaml_load
 from ansible.module_utils.parsing.convert_bool import boolean
 from ansible.plugins.action import ActionBase
@@ -24,7 +24,7 @@ from ..plugin_utils.ansible_adapter import payload_cache, preload
 from ..plugin_utils.ansible_adapter.variables import get_cli_option_values, get_extra_variables
 from ..plugin_utils.arguments import parse_argument_spec
 from ..plugin_utils.model import role_specs, type_checks
-from ..plugin_utils.model.cluster import GROUPS
+from ..plugin_utils.model.cluster import GROUPS, select_backup_host
 from ..plugin_utils.model.inventory import load_inventory_host
 from ..plugin_utils.model.variables import convert_scalars
 from ..plugin_utils.outdated import REMOVED_VARIABLES, REMOVED_WORKLOAD, OldReleaseError, reject_renamed_variables
@@ -98,6 +98,8 @@ class ActionModule(ActionBase):
         except OperationError as error:
             return {**result, "failed": True, "msg": f"Nothing was changed. {error}."}
         policy, groups, selected = specs[playbook].hosts, task_vars["groups"], task_vars["ansible_play_hosts_all"]
+        if ("backup",) in specs[playbook].required_groups and not groups.get("backup"):
+            groups = {**groups, "backup": self._find_backup_host_substitute(playbook, task_vars, down)}
         # A target that is declared dead is never required, even if it is not in cluster_hosts_down.
         lost = [chosen[target["option"]]] if chosen.get(target.get("dead_option")) else []
         running = [name for name in selected if name not in (*down, *lost)]
@@ -125,11 +127,25 @@ class ActionModule(ActionBase):
                 name for name in policies.expand_host_selectors(["all", "every host"], groups) if name in (*down, *lost)
             ],
             "used": used,
+            "next_step_advice": specs[playbook].advice,
             "identity_checks": validation.list_identity_checks(chosen),
             "resolves_later": validation.resolves_later,
             "lock_hosts": policies.select_run_lock_hosts(groups, [*down, *lost]),
             "peers": [name for name in used if name not in selected and policy.limit == "running"],
         }
+
+    def _find_backup_host_substitute(self, playbook, task_vars, down):
+        """Return the PostgreSQL host that runs the jobs which the playbook needs, in a list, or no host."""
+        names = select_backup_host(task_vars["groups"], down)
+        hosts = (load_inventory_host(self._loader, task_vars["hostvars"], name) for name in names)
+        try:
+            return [
+                one.name
+                for one in hosts
+                if (one.has_backup_jobs if playbook == "restore_drill" else one.is_backup_host)
+            ]
+        except OperationError as error:
+            raise AnsibleActionFail(f"Nothing was changed. {error}.") from None
 
     @staticmethod
     def _get_option_or_default(name, option, hosts):

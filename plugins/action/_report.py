@@ -67,6 +67,7 @@ class ActionModule(ActionBase):
             declared=plan["checks"]["timing"],
             ca_digests=read_ca_digests(os.path.expanduser(f"{plan['tls']['dir']}/ca.crt")),
             zones=plan["checks"]["zones"],
+            group_sizes={name: len(members) for name, members in plan["groups"].items()},
         )
         if options["view"] == "status":
             print_output(options["format"], status, terminal.render_status(status))

@@ -8,6 +8,8 @@ from dataclasses import asdict, dataclass
 
 SEVERITIES = ("info", "warning", "critical")
 FAIL_ON = ("none", "warning", "critical")
+# An election needs a majority, and this is the fewest hosts that keep one after the loss of any of them.
+FAILOVER_HOSTS = 3
 
 
 @dataclass(frozen=True)

@@ -43,8 +43,9 @@ options:
           - With V(here), the job always runs on this host.
           - With V(primary), the job runs only if this host is the Patroni primary. With V(replica), it runs only if this host is the first
             healthy replica in alphabetical order. If no replica is healthy, the job runs on the primary.
+          - With V(first), the job runs only if this is the first host in the backup configuration on which PostgreSQL is running.
         type: str
-        choices: [here, primary, replica]
+        choices: [here, primary, replica, first]
         default: here
       delay:
         description: Maximum random delay before each run, in seconds.

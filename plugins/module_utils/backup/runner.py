@@ -16,6 +16,7 @@ from ..host.files.content import create_directories, replace_file
 from ..host.progress.progress_file import ProgressFile
 from .reporting import collector
 from .scheduling import context as contexts
+from .scheduling import headroom
 from .scheduling.context import BackupContext, JobResult
 from .scheduling.jobs import BackupJob
 from .storage import backup_catalog, clock, offsite, retention, service_user, store
@@ -35,6 +36,7 @@ STORE_LOCK = "store"
 # File read by the host's metrics collector, in addition to the *.json job results.
 FINDINGS = "findings"
 READS_STORE = frozenset({"drill", "upload"})
+WRITES_STORE = frozenset({"drill", "events", "logical", "valkey"})
 
 
 def run_job(context: BackupContext, job: BackupJob, engines: Engines, force: bool = False) -> JobResult:
@@ -63,6 +65,9 @@ def run_job(context: BackupContext, job: BackupJob, engines: Engines, force: boo
 def _find_skip_reason(context: BackupContext, job: BackupJob) -> str:
     if job.where == "here":
         return ""
+    if job.where == "first":
+        address = contexts.find_first_running_member(context)
+        return address and f"the job runs on {address}"
     member = context.require_config_section("patroni").get("member")
     if not member:
         raise OperationError(
@@ -80,6 +85,8 @@ def _run_job_with_locks(context: BackupContext, job: BackupJob, engines: Engines
             held.enter_context(contexts.hold_host_lock(EXCLUSIVE_LOCKS[job.kind], job.wait, holder))
         if job.kind in READS_STORE:
             held.enter_context(contexts.hold_host_lock(STORE_LOCK, job.wait, holder, shared=True))
+        if job.kind in WRITES_STORE:
+            held.enter_context(headroom.protect_databases(context, uses_memory=job.kind == "drill"))
         if job.kind not in known:
             raise OperationError(
                 f"Job kind {job.kind} is not supported on this host. Supported kinds: {', '.join(sorted(known))}. Run site.yml"
@@ -113,8 +120,8 @@ def _record_job_end(context: BackupContext, started: Mapping[str, Any], state: s
 
 
 def choose_on_demand_job_placement(context: BackupContext) -> str:
-    """Return the placement of on-demand jobs. On PostgreSQL hosts, they run only on the primary."""
-    return "primary" if (context.config.get("patroni") or {}).get("member") else "here"
+    """Return the placement of on-demand jobs. Without a backup host, physical backups run only on the primary."""
+    return "primary" if "candidates" in context.config else "here"
 
 
 def build_on_demand_jobs(

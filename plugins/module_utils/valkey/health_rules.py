@@ -8,11 +8,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from ..formatting import format_count
-from ..health import Finding, sort_by_severity
+from ..health import FAILOVER_HOSTS, Finding, sort_by_severity
 from . import functions, slot_ranges
 from .cluster_planner import DeclaredNode, NodeState, NodeStates, map_display_names
 from .connection import Endpoint
 from .placement import count_tolerable_failures, find_quorum_risk_domains
+from .primary_count import MIN_PRIMARIES
 from .replication import RUNBOOK, SentinelGroup
 from .topology import DATABASES_SETTING, FULL_MEMORY_RATIO, ServerInfo, can_evict_keys, parse_keyspace
 
@@ -139,6 +140,11 @@ class _ObservedCluster:
         self.node_of = {states[n.endpoint].id: n for n in self.declared if n.endpoint in states}
         self.states = {identity: states[node.endpoint] for identity, node in self.node_of.items()}
         self.names = map_display_names(declared, states)
+
+    @property
+    def can_fail_over(self) -> bool:
+        """Whether the declared nodes are on enough hosts for an election after the loss of any one."""
+        return len({node.host for node in self.declared}) >= FAILOVER_HOSTS
 
     @property
     def primaries(self) -> dict[str, NodeState]:
@@ -289,7 +295,7 @@ class _ShardRules(_ObservedCluster):
         yield from self.check_replica_counts()
         yield from self.check_replication_links()
         yield from self._check_replica_placement()
-        yield from self._check_primary_placement()
+        yield from self._check_primary_placement() if self.can_fail_over else ()
         yield from self._check_function_libraries()
 
     def _check_slot_coverage(self) -> Iterator[Finding]:
@@ -310,7 +316,7 @@ class _ShardRules(_ObservedCluster):
                 "slots_two_owners", "critical", slot_ranges.format_ranges(duplicates),
                 f"{slot_ranges.count_slots(duplicates)} slots with two owners", "all 16384 slots have exactly one owner", BUS_REMEDY,
             )  # fmt: skip
-        if len(self.primaries) < 3:
+        if self.can_fail_over and len(self.primaries) < MIN_PRIMARIES:
             yield Finding(
                 "primaries_too_few", "critical", "cluster", f"{len(self.primaries)} reachable primaries with slots",
                 "at least 3, the minimum for automatic failover", "Recover the missing primaries or add nodes.",

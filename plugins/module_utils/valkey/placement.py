@@ -15,7 +15,7 @@ from operator import attrgetter
 
 from ..errors import OperationError
 from ..formatting import format_count
-from .primary_count import choose_primary_count
+from .primary_count import choose_primary_count, count_required_primaries
 
 PRIMARY = "primary"
 REPLICA = "replica"
@@ -75,7 +75,7 @@ def plan_placement(nodes: Sequence[PlacementCandidate], replica_count: int) -> P
 
     replica_count: minimum number of replicas per primary. The number of primaries is the largest feasible one
     that tolerates the loss of any host (choose_primary_count).
-    Raises OperationError if there are fewer than 3 primaries, or if replicas cannot be placed on different hosts from their primaries.
+    Raises OperationError if there are too few primaries, or if replicas cannot be placed on different hosts from their primaries.
     """
     if replica_count < 0:
         raise OperationError(f"replicas is {replica_count}, but must not be negative", "Use 0 to run without replicas.")
@@ -99,10 +99,10 @@ def _choose_primary_count(nodes: Sequence[PlacementCandidate], replica_count: in
 
 
 def _check_node_counts(nodes: Sequence[PlacementCandidate], replica_count: int, number: int) -> None:
-    if number < 3:
+    if number < (required := count_required_primaries(len({node.host for node in nodes}))):
         raise OperationError(
             f"{len(nodes)} nodes with {format_count(replica_count, 'replica')} per primary are enough for only {number} primaries,"
-            " but failover requires at least 3",
+            f" but {'failover requires' if required > 1 else 'a cluster needs'} at least {required}",
             "Add nodes or reduce the number of replicas.",
         )
     hinted = sum(node.hint == PRIMARY for node in nodes)

@@ -5,8 +5,15 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from ..health import FAILOVER_HOSTS
+
 # A failover needs the votes of a majority of the primaries; with two, the loss of one leaves no majority.
 MIN_PRIMARIES = 3
+
+
+def count_required_primaries(hosts: int) -> int:
+    """Return the minimum number of primaries. On too few hosts, no number of them would survive the loss of any host."""
+    return MIN_PRIMARIES if hosts >= FAILOVER_HOSTS else 1
 
 
 def choose_primary_count(instances: Mapping[str, int], replicas: int) -> int:

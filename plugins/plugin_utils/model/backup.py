@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import cast
 
 from ...module_utils.pgbackrest import command_options
 from ..tls.common_name import shorten_common_name
@@ -17,6 +18,7 @@ from .cluster import (
     Section,
     deduplicate,
     include_if,
+    select_backup_host,
 )
 from .schema import BackupDestination, BackupJob, pick_keys, to_list
 from .services import SERVICES, define_helper
@@ -110,7 +112,7 @@ def build_storage_check_options(cluster: Cluster, host: ClusterHost) -> Section:
     """Return the options of the `destinations` query, or nothing if the host accesses no repository or off-site target itself."""
     settings = host.settings
     listed = [entry for entry in host.repositories if entry["direct"]] if host.has_pgbackrest else []
-    targets = settings.backup_offsite if host.name in cluster.list_host_names("backup")[:1] else []
+    targets = settings.backup_offsite if _is_selected_for_file_backups(host) else []
     if not (listed or targets):
         return {}
     # The host that remove_node.yml is removing may still be the primary.
@@ -122,6 +124,12 @@ def build_storage_check_options(cluster: Cluster, host: ClusterHost) -> Section:
         "repositories": [_hide_repository_secrets(entry, secrets.build_optional_secret_ref) for entry in listed],
         "offsite": [_hide_offsite_secrets(target, secrets.build_optional_secret_ref) for target in targets],
     }
+
+
+def _is_selected_for_file_backups(host: ClusterHost) -> bool:
+    return host.is_backup_host and host.name in select_backup_host(
+        host.inventory_groups, host.settings.cluster_hosts_down
+    )
 
 
 def _build_skip_down_hosts_options(host: ClusterHost, sources: list[str]) -> list[str]:
@@ -140,30 +148,33 @@ def _build_skip_down_hosts_options(host: ClusterHost, sources: list[str]) -> lis
 def build_plan_section(cluster: Cluster, host: ClusterHost) -> Section:
     """Return the section. Only probed PostgreSQL and backup hosts get the configuration."""
     groups = host.inventory_groups
-    stores_files = host.name in groups.get("backup", ())[:1]
+    stores_files = host.name in groups.get("backup", ())[:1] or (host.replaces_backup_host and host.has_backup_jobs)
+    takes_files, is_selected = stores_files and host.is_backup_host, _is_selected_for_file_backups(host)
     postgresql, valkey = bool(groups.get("postgresql")), bool(groups.get("valkey"))
     kinds = [
         *include_if(host.is_archiving_wal and postgresql, "pgbackrest"),
         *include_if(host.settings.backup_metrics_file, "metrics"),
-        *include_if(stores_files and postgresql, "logical", "events"),
-        *include_if(stores_files and valkey, "valkey"),
-        *include_if(stores_files, "prune", "upload", "drill"),
+        *include_if(takes_files and postgresql, "logical", "events"),
+        *include_if(takes_files and valkey, "valkey"),
+        *include_if(takes_files, "prune", "upload"),
+        *include_if(stores_files, "drill"),
     ]
-    jobs = [job for job in host.settings.backup_jobs if job["kind"] in kinds]
+    jobs = [_place_job(host, job) for job in host.settings.backup_jobs if job["kind"] in kinds]
+    engines = ["pgbackrest", *include_if(is_selected, "logical", "valkey")]
     common: Section = {
         "enabled": host.has_backup_jobs,
         "stores_files": stores_files,
-        "has_offsite": stores_files and bool(host.settings.backup_offsite),
-        "engines": [
-            ENGINES[kind] for kind in ("pgbackrest", "logical", "valkey") if kind in kinds and host.has_backup_jobs
-        ],
+        "has_file_backups": bool(cluster.backup_host_names),
+        "is_backup_host": host.is_backup_host,
+        "has_offsite": is_selected and bool(host.settings.backup_offsite),
+        "engines": [ENGINES[kind] for kind in engines if kind in kinds and host.has_backup_jobs],
         "jobs": jobs,
         "state_dir": STATE_DIR,
-        "user": SERVICES["backup-storage" if host.is_in_group("backup") else "postgresql"].user,
+        "user": SERVICES["backup-storage" if host.is_backup_host else "postgresql"].user,
     }
     if not (host.facts and host.is_in_group("postgresql", "backup")):
         return common
-    certificate = "backup" if host.is_in_group("backup") else "postgresql"
+    certificate = "backup" if host.is_backup_host else "postgresql"
     limits = {
         ENGINES[job["kind"]]: host.settings.backup_limits.get(ENGINES[job["kind"]], {})
         for job in jobs
@@ -178,8 +189,8 @@ def build_plan_section(cluster: Cluster, host: ClusterHost) -> Section:
         "bin_dir": host.platform.bin_dir,
         "port": host.ports["postgresql"],
         "user": "dumper",
-        "password": secrets.build_password_ref("postgresql_dump") if stores_files else "",
-        **host.build_tls_options("dumper" if host.is_in_group("backup") else certificate),
+        "password": secrets.build_password_ref("postgresql_dump") if takes_files else "",
+        **host.build_tls_options("dumper" if host.is_backup_host else certificate),
     }
     snapshots = {
         "username": "backup",
@@ -204,7 +215,7 @@ def build_plan_section(cluster: Cluster, host: ClusterHost) -> Section:
         "state_dir": STATE_DIR,
         "metrics_file": host.settings.backup_metrics_file,
         "retention": host.settings.backup_retention,
-        "offsite": [_hide_offsite_secrets(target) for target in host.settings.backup_offsite] if stores_files else [],
+        "offsite": [_hide_offsite_secrets(target) for target in host.settings.backup_offsite] if takes_files else [],
         "limits": {
             engine: {"good": int(hours.get("good", 0)) * 3600, "proved": int(hours.get("verified", 0)) * 3600}
             for engine, hours in limits.items()
@@ -214,8 +225,26 @@ def build_plan_section(cluster: Cluster, host: ClusterHost) -> Section:
         "pgbackrest": _build_pgbackrest_settings(host) if "pgbackrest" in kinds else {},
         "valkey": snapshots if "valkey" in kinds else {},
     }
+    if host.replaces_backup_host:
+        members = cluster.map_host_addresses(host, "postgresql")
+        settings["candidates"] = ["" if name == host.name else address for name, address in members.items()]
+    if stores_files and (directories := _list_data_directories(host)):
+        settings["data_dirs"] = directories
     paths = {"settings_file": "/etc/holdfast/backup.json", "command": "/usr/local/sbin/holdfast-backup"}
     return {**common, "programs": [define_helper(host, "holdfast-backup", settings=settings, sensitive=True, **paths)]}
+
+
+def _place_job(host: ClusterHost, job: BackupJob) -> BackupJob:
+    """Every PostgreSQL host has the timers of a missing backup host, but only one of them may run each job."""
+    is_shared = host.replaces_backup_host and job["kind"] not in ("pgbackrest", "metrics")
+    return cast("BackupJob", {"where": "first", **job}) if is_shared else job
+
+
+def _list_data_directories(host: ClusterHost) -> list[str]:
+    services = (SERVICES[name] for name in ("etcd", "patroni", "valkey"))
+    return [
+        path for one in services if one.is_enabled(host) and one.list_directories for path in one.list_directories(host)
+    ]
 
 
 def _is_valkey_copied_offsite(target: str, jobs: list[BackupJob]) -> bool:

@@ -166,11 +166,15 @@ def build_haproxy_section(cluster: Cluster, host: ClusterHost) -> Section:
         (replica, f"/replica?lag={lag}", f"Read-only, to replicas that are at most {lag} behind."),
         (replica, synchronous, "Read-only, to the replicas that Patroni counts as synchronous."),
     )
+    # The only member is as current as a synchronous replica would be.
+    is_alone = len(cluster.list_host_names("postgresql")) == 1
+    fallbacks = {"read_write": False, "read_only": settings.haproxy_read_only_fallback, "synchronous": is_alone}
     pooler = settings.pgbouncer_listen_address.split(",")[0].strip()
     return {
         "profile": profile,
         "pooler_address": {"*": "127.0.0.1", "0.0.0.0": "127.0.0.1", "::": "::1"}.get(pooler, pooler),
         "valkey_nodes": include_if(host.has_valkey_replication, *cluster.list_valkey_nodes()),
+        "joining_sentinels": _list_joining_sentinels(cluster) if host.has_valkey_replication else [],
         "sentinel_password": secrets.build_generated_secret_ref("valkey_sentinel_check")
         if host.has_valkey_replication
         else "",
@@ -179,7 +183,14 @@ def build_haproxy_section(cluster: Cluster, host: ClusterHost) -> Section:
         # The position of a replica can be one check interval old.
         "delay_limit": delay + profile["inter"] * 2 // 1000 if delay else 0,
         "listeners": [
-            {**options, "name": name, "port": port, "check": check, "comment": comment}
+            {**options, "name": name, "port": port, "check": check, "comment": comment, "has_fallback": fallbacks[name]}
             for (name, port), (options, check, comment) in zip(_map_haproxy_ports(host).items(), listeners, strict=True)
         ],
     }
+
+
+def _list_joining_sentinels(cluster: Cluster) -> list[str]:
+    """Return the new Valkey hosts if they outnumber the deployed ones, which could not elect a route until the new ones run."""
+    hosts = cluster.list_hosts("valkey")
+    new = [host.name for host in hosts if host.facts and not host.facts.address]
+    return new if len(hosts) / 2 < len(new) < len(hosts) else []

@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import NamedTuple, TypedDict, TypeVar, cast
@@ -41,6 +41,11 @@ def deduplicate(items: Iterable[Item]) -> list[Item]:
 def get_entry_names(entries: Iterable[NamedEntry]) -> list[str]:
     """Return the name of each entry in a list, such as a list of users or databases."""
     return [entry["name"] for entry in entries]
+
+
+def select_backup_host(groups: Groups, down: Collection[str]) -> list[str]:
+    """Return the host on which playbooks work with dumps, Valkey backups and drills, in a list, or no host."""
+    return list(groups.get("backup") or [name for name in groups.get("postgresql", ()) if name not in down])[:1]
 
 
 class BackupRepository(BackupDestination):
@@ -194,33 +199,29 @@ class ClusterHost:
         return self.has_repositories and self.is_archiving_wal
 
     @property
+    def replaces_backup_host(self) -> bool:
+        """Whether this is a PostgreSQL host in a cluster without a backup host."""
+        return self.is_in_group("postgresql") and not self.inventory_groups.get("backup")
+
+    @cached_property
+    def is_backup_host(self) -> bool:
+        """Whether the host has the programs and credentials for dumps and Valkey backups.
+
+        A PostgreSQL host has them only if the inventory names a place for the files, which would otherwise fill its own disk.
+        """
+        if not self.replaces_backup_host:
+            return self.is_in_group("backup")
+        return bool(self.settings.backup_offsite) or self.settings.variables.is_overridden("backup_dir")
+
+    @property
     def has_backup_jobs(self) -> bool:
-        """Whether the host has backup timers. Without a backup host, the PostgreSQL hosts have them."""
-        return self.is_in_group("backup") or (self.has_pgbackrest and not self.inventory_groups.get("backup"))
+        """Whether the host has backup timers."""
+        return self.is_backup_host or (self.replaces_backup_host and self.has_pgbackrest)
 
     @cached_property
     def repositories(self) -> list[BackupRepository]:
         """The pgBackRest repositories with their defaults."""
-        first_backup_host = next(iter(self.inventory_groups.get("backup", ())), "")
-        is_member = self.is_in_group("postgresql")
-        listed = []
-        for number, entry in enumerate(self.settings.pgbackrest_repositories, 1):
-            is_local = entry["type"] in LOCAL_REPOSITORY_TYPES
-            defaults = {
-                "host": first_backup_host if entry["type"] == "host" else "",
-                "path": "/var/lib/pgbackrest" if is_local else f"/{self.settings.cluster_name}",
-                "retention_full": 2,
-                "retention_full_type": "count",
-                "encrypt": True,
-            }
-            listed.append(cast("BackupRepository", {**defaults, **entry, "number": number}))
-        has_backup_host = any(one["host"] for one in listed)
-        for one in listed:
-            is_reachable = one["type"] in ("s3", "azure", *include_if(is_member, "disk"))
-            one["direct"] = one["host"] == self.name if one["host"] else is_reachable
-            is_delegated = is_member and has_backup_host and one["type"] != "disk" and not one["host"]
-            one["own"] = one["direct"] and not is_delegated
-        return listed
+        return _build_repositories(self)
 
     @property
     def repository_directories(self) -> list[str]:
@@ -245,6 +246,35 @@ class ClusterHost:
         return "postgres" if self.facts and self.facts.pgbouncer_user == "postgres" else "pgbouncer"
 
 
+def _build_repositories(host: ClusterHost) -> list[BackupRepository]:
+    first_backup_host = next(iter(host.inventory_groups.get("backup", ())), "")
+    is_member = host.is_in_group("postgresql")
+    listed = []
+    for number, entry in enumerate(host.settings.pgbackrest_repositories, 1):
+        is_local = entry["type"] in LOCAL_REPOSITORY_TYPES
+        defaults = {
+            "host": first_backup_host if entry["type"] == "host" else "",
+            "path": "/var/lib/pgbackrest" if is_local else f"/{host.settings.cluster_name}",
+            "retention_full": 2,
+            "retention_full_type": "count",
+            "encrypt": True,
+        }
+        listed.append(cast("BackupRepository", {**defaults, **entry, "number": number}))
+    has_backup_host = any(one["host"] for one in listed)
+    for one in listed:
+        is_reachable = one["type"] in ("s3", "azure", *include_if(is_member, "disk"))
+        one["direct"] = one["host"] == host.name if one["host"] else is_reachable
+        is_delegated = (
+            not host.is_in_group("backup")
+            and is_member
+            and has_backup_host
+            and one["type"] != "disk"
+            and not one["host"]
+        )
+        one["own"] = one["direct"] and not is_delegated
+    return listed
+
+
 @dataclass(frozen=True)
 class Cluster:
     """All hosts of an inventory, and the members of its groups in inventory order."""
@@ -264,6 +294,11 @@ class Cluster:
         """Return the hosts that are in any of the groups. By default, these are the groups that run services."""
         names = deduplicate(name for group in groups or GROUPS for name in self.list_host_names(group))
         return [self.hosts[name] for name in names]
+
+    @cached_property
+    def backup_host_names(self) -> list[str]:
+        """The hosts that can take dumps and Valkey backups."""
+        return [host.name for host in self.list_hosts("backup", "postgresql") if host.is_backup_host]
 
     def list_probed_hosts(self, *groups: str) -> Iterator[tuple[ClusterHost, HostFacts]]:
         """Yield the hosts of list_hosts that have been probed, with their facts."""

@@ -117,10 +117,11 @@ def select_valkey_apt_source(host: ClusterHost) -> Section:
 
 def _list_package_sets(host: ClusterHost) -> list[str]:
     settings = host.settings
-    backup, groups = host.is_in_group("backup"), host.inventory_groups
+    backup, groups = host.is_backup_host, host.inventory_groups
     return [
         "common",
-        *(name for name in ("etcd", "postgresql", "balancer", "valkey", "backup") if host.is_in_group(name)),
+        *(name for name in ("etcd", "postgresql", "balancer", "valkey") if host.is_in_group(name)),
+        *include_if(backup, "backup"),
         *include_if(host.is_in_group("balancer") and settings.cluster_vip, "virtual_ip"),
         *include_if(host.has_pgbackrest or (host.is_in_group("postgresql") and settings.is_cloning), "pgbackrest"),
         *include_if(host.has_pgbackrest, "log_rotation"),

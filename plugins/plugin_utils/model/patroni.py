@@ -388,7 +388,12 @@ def _build_hba_rules(cluster: Cluster, host: ClusterHost) -> list[str]:
         option = f" clientcert={verify}" if verify else ""
         return [f"hostssl {database} {user} {network} scram-sha-256{option}" for network in networks]
 
-    members, backups = _list_hba_addresses(cluster, host, "postgresql"), _list_hba_addresses(cluster, host, "backup")
+    members = _list_hba_addresses(cluster, host, "postgresql")
+    backups = (
+        members
+        if host.replaces_backup_host and cluster.backup_host_names
+        else _list_hba_addresses(cluster, host, "backup")
+    )
     balancers = _list_hba_addresses(cluster, host, "balancer")
     applications = [*balancers, *host.settings.patroni_application_networks]
     named, sites = "verify-full", host.settings.patroni_replication_networks
@@ -482,14 +487,14 @@ def _define_start_check_helper(cluster: Cluster, host: ClusterHost) -> Section:
     )
 
 
-def _list_system_users(host: ClusterHost) -> list[str]:
-    return [name for name in SYSTEM_USERS if name != "dumper" or host.inventory_groups.get("backup")]
+def _list_system_users(cluster: Cluster) -> list[str]:
+    return [name for name in SYSTEM_USERS if name != "dumper" or cluster.backup_host_names]
 
 
 def _build_roles_and_databases(cluster: Cluster, host: ClusterHost) -> Section:
     """Return the roles and databases, and their settings."""
     settings = host.settings
-    platform, system = host.platform, _list_system_users(host)
+    platform, system = host.platform, _list_system_users(cluster)
     users, databases = settings.declared_objects.users, settings.declared_objects.databases
     passwords = {name: secrets.build_password_ref(SYSTEM_USERS[name][0]) for name in system} | build_user_password_refs(
         host
@@ -515,7 +520,7 @@ def _build_roles_and_databases(cluster: Cluster, host: ClusterHost) -> Section:
     pools = settings.declared_objects.pools
     aliases = [f"{name}{READ_ONLY_SUFFIX}" for name in settings.pgbouncer_read_only_databases]
     aliases += [f"{name}{SESSION_SUFFIX}" for name in settings.pgbouncer_session_databases]
-    role_settings = _build_role_settings(host)
+    role_settings = _build_role_settings(cluster, host)
     targets = {pool["database"] for pool in pools if "database" in pool}
     return {
         "roles": [
@@ -564,14 +569,14 @@ def _build_roles_and_databases(cluster: Cluster, host: ClusterHost) -> Section:
     }
 
 
-def _build_role_settings(host: ClusterHost) -> list[Section]:
+def _build_role_settings(cluster: Cluster, host: ClusterHost) -> list[Section]:
     timeouts = ["idle_in_transaction_session_timeout"]
     timeouts += include_if(int(host.platform.postgresql) >= 17, "transaction_timeout")
     unlimited: Section = {"idle_in_transaction_session_timeout": 0, "temp_file_limit": -1}
     # The superuser sets passwords, which must not be logged when the commit is slow. Dumps are always slow.
     unlimited["log_min_duration_statement"] = -1
     found: list[Section] = [
-        {"name": name, "settings": unlimited} for name in _list_system_users(host) if name in ("postgres", "dumper")
+        {"name": name, "settings": unlimited} for name in _list_system_users(cluster) if name in ("postgres", "dumper")
     ]
     # JIT compilation of pg_rewind's query takes far longer than running it (findings/pg_rewind_waits_for_jit.sh).
     found.append({"name": "rewinder", "settings": {"jit": "off"}})
@@ -588,7 +593,7 @@ def _build_role_settings(host: ClusterHost) -> list[Section]:
 
 def _build_password_rotation_plan(cluster: Cluster, host: ClusterHost) -> Section:
     """Return the secrets that rotate_passwords.yml replaces, and the passwords whose strength it validates."""
-    own = ["etcd_root", "etcd_patroni", "patroni", *(SYSTEM_USERS[name][0] for name in _list_system_users(host))]
+    own = ["etcd_root", "etcd_patroni", "patroni", *(SYSTEM_USERS[name][0] for name in _list_system_users(cluster))]
     own += include_if(cluster.list_host_names("balancer"), "pgbouncer_console")
     users = build_user_password_refs(host)
     chosen = host.settings.playbook_options.get("rotate_passwords_users")

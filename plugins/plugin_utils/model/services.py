@@ -165,7 +165,7 @@ SERVICES = {
     "pgbackrest-helpers": Service(
         ("postgresql",), lambda host: host.is_archiving_wal, helpers=("pgbackrest-replica", "pgbackrest-heartbeat")
     ),
-    "backup-storage": Service(("backup",), user="holdfast-backup", is_user_packaged=False),
+    "backup-storage": Service((), lambda host: host.is_backup_host, user="holdfast-backup", is_user_packaged=False),
     "backup-jobs": Service(
         (), lambda host: host.has_backup_jobs, unit=BACKUP_JOB_UNITS, is_required=False, helpers=("holdfast-backup",),
         list_directories=lambda host: [*host.repository_directories, host.settings.backup_dir],

@@ -325,6 +325,7 @@ class BalancerSettings:
     )
     haproxy_read_only_max_delay = RoleVariable[int]()
     haproxy_read_only_max_lag = RoleVariable[Scalar](g.LAG)
+    haproxy_read_only_fallback = RoleVariable[bool]()
     haproxy_synchronous_check = RoleVariable[str](allow_empty(g.HTTP_PATH))
     haproxy_timing: RoleVariable[str] = RoleVariable[str](compute=_get_patroni_timing)
     haproxy_vip_check_ttl = RoleVariable[bool](compute=_is_vip_in_balancer_network)
@@ -434,7 +435,9 @@ class ValkeySettings:
     valkey_rebalance_delay = RoleVariable[int]()
     valkey_rebalance_primaries = RoleVariable[bool]()
     valkey_replica_buffer = RoleVariable[str](g.VALKEY_BUFFER)
-    valkey_replicas = RoleVariable[int](is_cluster_wide=True)
+    valkey_replicas = RoleVariable[int](
+        compute=lambda settings: int(len(settings.list_group_hosts("valkey")) != 1), is_cluster_wide=True
+    )
     valkey_require_full_coverage = RoleVariable[bool]()
     valkey_save = RoleVariable[list[str]]([g.VALKEY_SAVE])
     valkey_settings = RoleVariable[Document](g.VALKEY_SETTINGS)

@@ -62,8 +62,8 @@ def list_certificates(cluster: Cluster, host: ClusterHost) -> list[Section]:
             host.is_in_group("valkey"),
             define_server_cert("valkey", balanced if host.has_valkey_replication else public),
         ),
-        *include_if(host.is_in_group("backup"), define_client_cert("backup", backup_user, f"backup-{host.name}")),
-        *include_if(host.is_in_group("backup"), define_client_cert("dumper", backup_user, "dumper")),
+        *include_if(host.is_backup_host, define_client_cert("backup", backup_user, f"backup-{host.name}")),
+        *include_if(host.is_backup_host, define_client_cert("dumper", backup_user, "dumper")),
         *include_if(
             host.settings.tls_monitoring,
             define_server_cert("prometheus", own, "" if host.is_in_group("monitoring") else "root", "monitoring-"),

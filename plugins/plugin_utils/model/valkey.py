@@ -150,7 +150,7 @@ def build_plan_section(cluster: Cluster, host: ClusterHost) -> Section:
         *include_if(host.has_valkey_replication, "sentinel"),
         *include_if(host.is_monitored, "monitor", "watcher"),
     ]
-    own += include_if(host.inventory_groups.get("backup"), "backup")
+    own += include_if(cluster.backup_host_names, "backup")
     rebalance = {
         "username": "respread",
         "password": _build_system_password_ref("respread"),

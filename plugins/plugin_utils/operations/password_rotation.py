@@ -17,7 +17,7 @@ def change_secret_files(name: str, hosts: Sequence[str], engine: str, phase: str
 
 def update_backup_credentials(context: Context) -> Step:
     """Return the step that follows each engine's rotation, because the backup jobs read all passwords from one file."""
-    hosts = context.list_play_hosts("backup", "postgresql") if context.groups.get("backup") else []
+    hosts = context.list_play_hosts("backup", "postgresql") if context.plan["backup"]["has_file_backups"] else []
     return apply_roles("Configure the backup jobs with the new passwords", hosts, "backup")
 
 

@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 from ...module_utils.errors import OperationError
-from .framework import Context, Procedure, StepHost, Task, Tasks, Values, step
+from .framework import Context, Procedure, Step, StepHost, Task, Tasks, Values, step
 from .shared_steps import RESTORE_PRIMARY_ALERTS, SUPPRESS_PRIMARY_ALERTS, build_pool_pause_task, resume_pools
 
 
@@ -28,13 +28,20 @@ def unsilence_alerts(_host: StepHost) -> Tasks:
 
 
 def restart_if_pending(context: Context, cluster: Values, option_prefix: str) -> Procedure:
-    """Restart the cluster's leader once every load balancer has paused its pools. option_prefix selects the limits of the pause."""
-    leader, balancers = cluster.get("leader"), context.list_group_hosts("balancer")
-    if context.check_mode or leader not in cluster.get("pending_restart", ()):
-        return
+    """Restart the cluster's leader if a setting requires it. See restart_primary."""
+    if not context.check_mode and cluster.get("leader") in cluster.get("pending_restart", ()):
+        yield from restart_primary(context, restart_postgresql([cluster["leader"]]), option_prefix)
+
+
+def restart_primary(context: Context, restart: Step, option_prefix: str) -> Procedure:
+    """Run a step that restarts the primary, once every load balancer has paused its pools.
+
+    The step must defer its errors. option_prefix selects the limits of the pause.
+    """
+    (leader,), balancers = restart.hosts, context.list_group_hosts("balancer")
     paused = yield pause_pools(balancers, option_prefix)
     try:
-        if len(paused) < len(balancers) or not (yield restart_postgresql([cluster["leader"]])):
+        if len(paused) < len(balancers) or not (yield restart):
             raise OperationError(
                 f"{leader} was not restarted. PgBouncer was paused on {len(paused)} of {len(balancers)} load balancers"
                 f" ({', '.join(balancers)}) and has been resumed",
@@ -42,7 +49,7 @@ def restart_if_pending(context: Context, cluster: Values, option_prefix: str) ->
             )
     finally:
         resumed = yield resume_pools(list(paused))
-    yield unsilence_alerts([cluster["leader"]])
+    yield unsilence_alerts([leader])
     if len(resumed) < len(paused):
         raise OperationError(
             f"{leader} was restarted, but not all pools were resumed", "Fix the errors above, then rerun the playbook"

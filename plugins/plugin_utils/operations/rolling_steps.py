@@ -7,7 +7,7 @@ from collections.abc import Collection
 from dataclasses import replace
 
 from ..urls import format_uri_host
-from .framework import StepHost, Task, Tasks, Values, step
+from .framework import Context, StepHost, Task, Tasks, Values, step
 from .shared_steps import build_health_wait_task, build_pgbouncer_check_task, is_health_result_final
 
 # The findings that stop a rolling operation.
@@ -23,6 +23,11 @@ ETCD_BLOCKING_RULES = (
 )
 # Containers share the host kernel's boot ID, so it cannot be used to detect a reboot.
 BOOT_TIME_COMMAND = "systemctl show --property=UserspaceTimestamp --value"
+
+
+def can_switch_over(context: Context) -> bool:
+    """Return whether the inventory has a member that can take over from the primary."""
+    return len(context.groups.get("postgresql", ())) > 1 and len(context.plan["patroni"]["candidates"]) > 1
 
 
 def build_systemd_task(unit: str, state: str) -> Task:
@@ -122,6 +127,8 @@ def build_valkey_switchover_task(host: StepHost) -> Task:
 @step("Move Valkey primaries to other hosts")
 def move_valkey_primaries(host: StepHost) -> Tasks:
     """There is no failback: the timer rebalances the primaries once all hosts are up again."""
+    if not host.plan["valkey"]["replicas"]:
+        return
     if host.plan["valkey"]["mode"] == "replication":
         yield build_valkey_switchover_task(host)
     else:

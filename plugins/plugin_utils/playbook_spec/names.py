@@ -97,7 +97,12 @@ def _check_groups_have_hosts(
     members = {host for name in names for host in groups.get(name, ())}
     if members.isdisjoint(hosts):
         outside = " included in --limit and not listed in cluster_hosts_down" if members else ""
-        yield f"The {' or '.join(names)} group has no hosts{outside}, so {request} would do nothing"
+        hint = (
+            ". To use a PostgreSQL host instead, see docs/small_clusters.md"
+            if [*names] == ["backup"] and not members
+            else ""
+        )
+        yield f"The {' or '.join(names)} group has no hosts{outside}, so {request} would do nothing{hint}"
 
 
 def check_target_host(

@@ -13,7 +13,7 @@ from ...module_utils.backup.storage import manifest, retention
 from ...module_utils.errors import OperationError
 from ...module_utils.host.apt import versions
 from ..grammar.definitions import ENDPOINT
-from ..model.cluster import Cluster, ClusterHost
+from ..model.cluster import Cluster, ClusterHost, include_if
 from ..model.schema import BackupDestination, Document, to_integer
 from ..urls import parse_ip_address
 from .rule import Problem, host_rule, rule
@@ -156,6 +156,29 @@ def check_object_locks(cluster: Cluster) -> Iterator[Problem]:
                         remedy="Enable versioning and object lock as described in docs/backup.md, then set locked: true.",
                         warning=True,
                     )
+
+
+@rule("backup_single_copy")
+def check_backups_leave_the_host(cluster: Cluster) -> Iterator[Problem]:
+    """Warn if the only copy of the backups is on a host that also holds the data."""
+    databases = {host.name for host in cluster.list_hosts("postgresql", "valkey")}
+    for host in _list_backup_job_hosts(cluster)[:1]:
+        # A shared disk is mounted from elsewhere.
+        kept = [
+            one["host"] in databases or (one["type"] == "disk" and not one.get("shared")) for one in host.repositories
+        ]
+        variables = include_if(host.has_pgbackrest and all(kept), "pgbackrest_repositories")
+        is_default = not host.settings.variables.is_overridden("backup_dir")
+        is_local = host.is_backup_host and host.name in databases and is_default and not host.settings.backup_offsite
+        if variables := [*variables, *include_if(is_local, "backup_offsite")]:
+            yield Problem(
+                hosts=(host.name,),
+                subject=" and ".join(variables),
+                found="the only copy of the backups is on the same machine as the data",
+                allowed="a copy that survives the loss of this host",
+                remedy="Add an object store or a separate backup host (docs/small_clusters.md).",
+                warning=True,
+            )
 
 
 @rule("backup_plain_http")

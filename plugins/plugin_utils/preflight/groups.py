@@ -7,6 +7,7 @@ import difflib
 from collections.abc import Iterator
 
 from ...module_utils.formatting import format_count
+from ...module_utils.health import FAILOVER_HOSTS
 from ..applications.entries import GROUP
 from ..model.cluster import GROUPS, Cluster
 from .rule import Problem, rule
@@ -100,7 +101,7 @@ def check_ungrouped_hosts(cluster: Cluster) -> Iterator[Problem]:
 
 @rule("etcd_members", "etcd_single")
 def check_etcd_member_count(cluster: Cluster) -> Iterator[Problem]:
-    """Reject an empty or even-sized etcd group. A single member is reported under a separate rule."""
+    """Reject an empty or even-sized etcd group, and a single member if there are enough hosts for three."""
     members = len(cluster.list_hosts("etcd"))
     if members == 0 and not cluster.list_hosts("postgresql"):
         return
@@ -109,11 +110,11 @@ def check_etcd_member_count(cluster: Cluster) -> Iterator[Problem]:
             rule="etcd_members",
             subject="group etcd",
             found=format_count(members, "member"),
-            allowed="an odd number (3 or 5), so that a majority survives the loss of a host",
+            allowed="3 or 5, so that a majority survives the loss of a host, or 1 in a cluster of one or two hosts",
             remedy="Add a host to the etcd group"
             + (", or remove one." if members else ", because Patroni stores its leader lock in etcd."),
         )
-    elif members == 1:
+    elif members == 1 and len(cluster.list_hosts("etcd", "postgresql")) >= FAILOVER_HOSTS:
         yield Problem(
             rule="etcd_single",
             subject="group etcd",
@@ -142,7 +143,7 @@ def check_group_dependencies(cluster: Cluster) -> Iterator[Problem]:
             allowed="at least one PostgreSQL host behind the load balancers",
             remedy="Add hosts to the postgresql group, or remove all hosts from the balancer group.",
         )
-    if len(cluster.list_hosts("postgresql")) == 1:
+    if len(cluster.list_hosts("postgresql")) == 1 and len(cluster.list_hosts("etcd")) > 1:
         yield Problem(
             rule="postgresql_single",
             subject="group postgresql",

@@ -8,6 +8,8 @@ import re
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 
+from ...module_utils.formatting import format_count
+from ...module_utils.health import FAILOVER_HOSTS
 from ..model import role_specs
 from ..model.cluster import Cluster
 from ..model.variables import VariableError
@@ -149,6 +151,11 @@ def validate_host_removal(
     remaining = {group: [name for name in cluster.list_host_names(group) if name != leaving] for group in left_groups}
     found = merge_problems(_apply_rules(TOPOLOGY_RULES, cluster.replace_groups({**cluster.groups, **remaining}))[0])
     broken = [problem for problem in found if not problem.warning and problem.rule not in before]
+    # A small cluster is valid, but a removal must not create one unnoticed.
+    if not broken and 0 < (left := len(remaining.get("valkey", ()))) < FAILOVER_HOSTS:
+        allowed, remedy = f"at least {FAILOVER_HOSTS} hosts", "Add another host to the valkey group first."
+        hosts = f"{format_count(left, 'host')}, without automatic failover"
+        broken = [Problem("group valkey", hosts, allowed, remedy, rule="valkey_majority")]
     skipped = frozenset(skip)
     return PreflightResult(
         problems=tuple(problem for problem in broken if problem.rule not in skipped),

@@ -6,12 +6,13 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from ...module_utils.formatting import format_count
+from ...module_utils.health import FAILOVER_HOSTS
 from ...module_utils.valkey.host.config import MODE_CHANGE_REMEDY
 from ...module_utils.valkey.primary_count import (
-    MIN_PRIMARIES,
     can_spread_shard_nodes,
     can_survive_host_loss,
     choose_primary_count,
+    count_required_primaries,
 )
 from ..model.cluster import Cluster, ClusterHost
 from ..model.facts import HostFacts
@@ -44,13 +45,13 @@ def check_cluster_topology(cluster: Cluster) -> Iterator[Problem]:
     rest = (total - primaries) % max(primaries, 1)
     topology = f"{format_count(total, 'instance')} on {format_count(len(hosts), 'host')}"
     topology += f" with {format_count(replicas, 'replica')} per primary"
-    if primaries < MIN_PRIMARIES:
+    if primaries < (required := count_required_primaries(len(hosts))):
         yield Problem(
             rule="valkey_primaries",
             subject="group valkey",
             found=f"{topology}: {format_count(primaries, 'primary', 'primaries')}",
-            allowed="at least 3 primaries, because failover requires a majority vote",
-            remedy=f"Configure at least {MIN_PRIMARIES * (replicas + 1)} instances (hosts x valkey_instances), "
+            allowed="a primary" if required == 1 else "at least 3 primaries, because failover requires a majority vote",
+            remedy=f"Configure at least {required * (replicas + 1)} instances (hosts x valkey_instances), "
             "or lower valkey_replicas.",
         )
     elif not can_spread_shard_nodes(instances, primaries, replicas):
@@ -61,7 +62,7 @@ def check_cluster_topology(cluster: Cluster) -> Iterator[Problem]:
             allowed=f"at most {primaries} instances per host, on at least {replicas + 1} hosts",
             remedy="Add hosts to the valkey group, spread valkey_instances evenly, or lower valkey_replicas.",
         )
-    elif replicas > 0 and not can_survive_host_loss(instances, primaries):
+    elif replicas > 0 and len(hosts) >= FAILOVER_HOSTS and not can_survive_host_loss(instances, primaries):
         yield Problem(
             rule="valkey_majority",
             subject="group valkey",
@@ -116,7 +117,7 @@ def _check_zone_separation(
 def check_replication_mode(cluster: Cluster) -> Iterator[Problem]:
     """Reject hosts and settings that cannot work in replication mode."""
     hosts = _list_hosts_in_mode(cluster, "replication")
-    if hosts and len(hosts) not in (3, 5):
+    if len(hosts) == 4 or len(hosts) > 5:
         yield Problem(
             rule="valkey_sentinels",
             subject="group valkey",

@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 import argparse
+import contextlib
 import functools
 import json
 import os
@@ -22,7 +23,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.backup.logica
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.logical.restore_request import parse_request
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.physical import physical_backup
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.reporting import collector, overview
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.scheduling import context, jobs
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup.scheduling import context, headroom, jobs
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.scheduling.context import (
     BackupContext,
     JobResult,
@@ -184,6 +185,9 @@ def restore_logical_backup(host: BackupContext, options: argparse.Namespace) -> 
         context.hold_host_lock(runner.STORE_LOCK, 600, "restore", shared=True),
         context.hold_host_lock("restore", 5, "restore"),
         ProgressFile("Restoring"),
+        headroom.protect_databases(host, uses_memory=False)
+        if desired.source == "physical"
+        else contextlib.nullcontext(),
     ):
         return restore.run_restore(host, desired, check=options.check)
 
@@ -192,7 +196,7 @@ def export_events(host: BackupContext, options: argparse.Namespace) -> object:
     """Export all or part of an event store or journal to an archive."""
     runner.convert_signals_to_errors()
     desired = json.loads(sys.stdin.read())
-    with context.hold_host_lock(events.ENGINE, 600, "export"):
+    with context.hold_host_lock(events.ENGINE, 600, "export"), headroom.protect_databases(host, uses_memory=False):
         made = events.export_archive(BackupContext(host.config, options.set), desired, check=options.check)
     if not isinstance(made, ExportResult):
         return {**made, "changed": True}

@@ -43,8 +43,9 @@ argument_specs:
             description:
               - Where the job runs. V(here), the default, always runs it on this host.
                 V(primary) and V(replica) run it only while the host is the Patroni primary or the first replica, respectively.
+              - V(first) runs it on the first PostgreSQL host that is running. Without a backup host, this is the default for dumps, drills and similar jobs.
             type: str
-            choices: [here, primary, replica]
+            choices: [here, primary, replica, first]
           delay:
             description: Maximum random start delay, in seconds. Defaults to 300.
             type: int

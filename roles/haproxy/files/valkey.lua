@@ -38,6 +38,8 @@ local function elected(servers, sentinels)
       return name
     end
   end
+  -- A single Sentinel cannot fail over while it restarts, so its clients need not be disconnected.
+  return voters == 1 and cast == 0 and primary or nil
 end
 
 core.register_fetches("valkey_primary", function()

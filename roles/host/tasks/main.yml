@@ -39,7 +39,7 @@
     units:
       - {name: chrony.service, enabled: true, restart_on: [/etc/chrony/chrony.conf], only_if: "{{ cluster_plan.host.time_sync }}"}
       # On backup hosts, Valkey is installed only for restores and drills.
-      - {name: valkey-server.service, enabled: false, state: stopped, only_if: "{{ 'backup' in group_names }}"}
+      - {name: valkey-server.service, enabled: false, state: stopped, only_if: "{{ cluster_plan.backup.is_backup_host }}"}
       - {name: holdfast-firewall-watch.service, enabled: true, restart_on: ["{{ __host_firewall_watch }}"], only_if: *rules}
       # A reload replaces the rules in one transaction. Stopping the unit deletes only its own table.
       - name: holdfast-firewall.service

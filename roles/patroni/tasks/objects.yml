@@ -22,7 +22,7 @@
         sql: "{{ lookup('ansible.builtin.file', 'rewinder.sql') }}"
         state: "{{ lookup('ansible.builtin.file', 'pgbouncer-state.sql') }}"
       - name: the dumper user's privileges
-        databases: "{{ cluster_plan.patroni.auth_databases if groups.backup | default([]) else [] }}"
+        databases: "{{ cluster_plan.patroni.auth_databases if cluster_plan.backup.has_file_backups else [] }}"
         sql: "{{ lookup('ansible.builtin.file', 'dumper.sql') }}"
         state: "{{ lookup('ansible.builtin.file', 'pgbouncer-state.sql') }}"
       - name: the renew_pools function

@@ -7,7 +7,7 @@
     login_port: "{{ cluster_plan.ports.postgresql }}"
     query: SELECT pg_is_in_recovery()
   register: __pgbackrest_in_recovery
-  when: "'postgresql' in group_names and cluster_plan.pgbackrest.own_repositories | length > 0"
+  when: "'backup' not in group_names and cluster_plan.pgbackrest.own_repositories | length > 0"
 
 - name: full_backup | Take a full backup in each of the host's repositories
   ansible.builtin.command:
@@ -24,4 +24,4 @@
   retries: "{{ [__options.restore_timeout | default(3600) // 10, 1] | max }}"
   delay: 10
   changed_when: true
-  when: "'postgresql' not in group_names or not __pgbackrest_in_recovery.value"
+  when: "'backup' in group_names or not __pgbackrest_in_recovery.value"

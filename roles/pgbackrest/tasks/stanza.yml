@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Among the PostgreSQL hosts, only the primary creates the stanza, and only in repositories that no backup host manages.
+# Among the PostgreSQL hosts outside the backup group, only the primary creates the stanza, and only in repositories that no backup host manages.
 - name: stanza | Create the stanza in every repository
   holdfast.persistence.pgbackrest_stanza:
     stanza: "{{ cluster_plan.name }}"
@@ -12,7 +12,7 @@
          or __options.upgrade_action | default('') == 'rollback' }}
     addresses: "{{ cluster_plan.pgbackrest.addresses }}"
     port: "{{ cluster_plan.ports.postgresql }}"
-    primary_only: "{{ 'postgresql' in group_names }}"
+    primary_only: "{{ 'backup' not in group_names }}"
   # pgBackRest locks the stanza on every host that it contacts.
   throttle: 1
   when: cluster_plan.pgbackrest.available and cluster_plan.pgbackrest.own_repositories | length > 0

@@ -26,4 +26,6 @@
       {{ cluster_plan.pgbackrest.own_repositories | length == 0
          and cluster_plan.groups.backup | map('extract', hostvars, ['__pgbackrest_checked', 'rc']) | map('default', 1) is not any }}
   changed_when: false
+  # Members that take their own backups each switch a segment on the primary.
+  throttle: "{{ 1 if cluster_plan.pgbackrest.own_repositories | default([]) else 0 }}"
   when: cluster_plan.pgbackrest.can_check and 'backup' not in group_names and not ansible_check_mode

@@ -3,7 +3,6 @@
 # Instances per host and cluster topology.
 valkey_mode: cluster
 valkey_instances: "{{ [{'port': 7001}] if valkey_mode == 'replication' else [{'port': 7001}, {'port': 7002}] }}"
-valkey_replicas: 1
 
 # Users in addition to admin and replication. Omitted passwords are generated.
 valkey_users: []

@@ -52,9 +52,10 @@ argument_specs:
             description: Server settings that apply only to this instance.
             type: dict
       valkey_replicas:
-        description: Number of replicas per primary. A replica never runs on the same host as its primary.
+        description:
+          - Number of replicas per primary. A replica never runs on the same host as its primary.
+          - Defaults to 1, or to 0 if there is only one Valkey host.
         type: int
-        default: 1
       valkey_users:
         description: ACL users for applications.
         type: list

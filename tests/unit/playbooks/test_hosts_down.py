@@ -11,6 +11,7 @@ import pytest
 from ansible.inventory.manager import InventoryManager
 from ansible.parsing.dataloader import DataLoader
 from ansible.template import Templar, trust_as_template
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.cluster import select_backup_host
 
 from .play_files import IMPORT_PLAYBOOK, PLAYBOOKS, ROOT, Play, load_entries
 
@@ -29,9 +30,15 @@ def list_active_plays(path: Path, templar: Templar) -> Iterator[Play]:
 
 @pytest.mark.parametrize(("host", "column"), [("node1", 1), ("node3", 1), ("backup1", 2)])
 def test_no_play_targets_a_host_that_is_down(host: str, column: int) -> None:
-    inventory = InventoryManager(DataLoader(), [str(ROOT / "inventories/lab/hosts.yml")])
+    inventory = InventoryManager(DataLoader(), [str(ROOT / "inventories/converged/hosts.yml")])
     inventory.add_host(host, inventory.add_group("__left_out"))
     templar = Templar(DataLoader(), {"groups": inventory.get_groups_dict()})
+    # The collection's filters are not loaded here.
+    selected = select_backup_host(inventory.get_groups_dict(), [host])
+
+    def resolve(pattern: str) -> str | list[str]:
+        return selected if "._backup_host" in pattern else templar.template(trust_as_template(pattern))
+
     playbooks = [row[0] for row in ROWS if row[column] == "runs"]
     assert "site" in playbooks
     targeting = [
@@ -39,7 +46,6 @@ def test_no_play_targets_a_host_that_is_down(host: str, column: int) -> None:
         for name in playbooks
         for play in list_active_plays(PLAYBOOKS / f"{name}.yml", templar)
         # Plays for all hosts validate the request, or write a report on the controller.
-        if play["hosts"] != "all"
-        and inventory.get_host(host) in inventory.get_hosts(templar.template(trust_as_template(play["hosts"])))
+        if play["hosts"] != "all" and inventory.get_host(host) in inventory.get_hosts(resolve(play["hosts"]))
     ]
     assert targeting == []

@@ -79,7 +79,7 @@ def test_new_balancer_is_rejected_if_limit_excludes_the_others(tmp_path: Path) -
         assert "[vip_peers]" in run.check_preflight()
 
 
-@pytest.mark.parametrize(("tag", "rule"), [("etcd", "etcd_members"), ("valkey", "valkey_primaries")])
+@pytest.mark.parametrize(("tag", "rule"), [("etcd", "etcd_members"), ("valkey", "valkey_majority")])
 def test_removal_that_leaves_too_few_hosts_is_rejected(tmp_path: Path, tag: str, rule: str) -> None:
     with recorded_run.start("remove_node", tmp_path, tags=[tag], remove_node_host="node3") as run:
         assert f"[{rule}]" in run.check_preflight(leaving_host="node3")

@@ -56,12 +56,12 @@ def test_removing_one_of_four_valkey_hosts_is_accepted(sample, instances):
     assert problems == ()
 
 
-def test_removal_that_leaves_too_few_primaries_is_rejected(sample):
+def test_removal_that_leaves_too_few_valkey_hosts_is_rejected(sample):
     four = sample.groups(valkey=FOUR, all=FOUR).variables(valkey_instances=[{"port": 7001}], valkey_replicas=0)
     assert four.rules() == []
     assert validation.validate_host_removal(four.cluster, "node4", ["valkey"]).problems == ()
     three = four.groups(valkey=FOUR[:3]).cluster
-    assert rules(validation.validate_host_removal(three, "node3", ["valkey"]).problems) == ["valkey_primaries"]
+    assert rules(validation.validate_host_removal(three, "node3", ["valkey"]).problems) == ["valkey_majority"]
 
 
 def test_last_balancer_cannot_be_removed_while_a_virtual_ip_is_set(sample):

@@ -28,6 +28,7 @@ all:
     # What this machine's apt has is asked below, where that is what is tested.
     preflight_skip_rules: [package_unavailable]
     valkey_instances: [{port: 7001}, {port: 7001}]
+    valkey_replicas: 1
   children:
     etcd:
       hosts: {node1: {cluster_address: 192.0.2.1}, node2: {cluster_address: 192.0.2.1}}
@@ -46,7 +47,7 @@ EXPECTED = {
     "timing_profile",
     "unknown_group",
     "unknown_variable",
-    "valkey_primaries",
+    "valkey_placement",
     "vip_not_ip",
     "weak_secret",
 }

@@ -248,11 +248,10 @@ class TestValkey:
         uneven = uneven.variables("node2", "node3", valkey_instances=[{"port": 7001}])
         assert uneven.rules() == ["valkey_placement"]
 
-    def test_two_hosts_cannot_keep_a_majority(self, sample):
-        two = sample.groups(valkey=("node1", "node2")).variables(
-            valkey_instances=[{"port": 7000 + n} for n in (1, 2, 3)]
-        )
-        assert two.rules() == ["valkey_majority"]
+    def test_uneven_hosts_cannot_keep_a_majority(self, sample):
+        uneven = sample.variables(valkey_instances=[{"port": 7000 + n} for n in range(1, 5)])
+        uneven = uneven.variables("node3", valkey_instances=[])
+        assert uneven.rules() == ["valkey_majority"]
 
     def test_nine_instances_on_three_hosts_are_three_primaries_with_two_replicas(self, sample):
         nine = sample.variables(valkey_instances=[{"port": 7000 + n} for n in (1, 2, 3)])

@@ -29,7 +29,7 @@ def test_settings(replicated, variables, rules):
 
 
 def test_hosts(replicated):
-    assert replicated.groups(valkey=("node1", "node2")).rules() == ["valkey_sentinels"]
+    assert replicated.groups(valkey=tuple(f"node{n}" for n in range(1, 7))).only("valkey_sentinels").warning is False
     assert "valkey_address" in replicated.variables("node1", cluster_address="node1.example").rules()
 
 

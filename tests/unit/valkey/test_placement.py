@@ -186,7 +186,7 @@ def test_the_cost_of_a_placement_grows_no_faster_than_the_square_of_nodes() -> N
 @pytest.mark.parametrize(
     ("seats", "replicas", "message"),
     [
-        (grid(2, 2), 1, "requires at least 3"),
+        (grid(4, 1), 1, "requires at least 3"),
         (grid(1, 6), 1, "6 of 6 nodes are on host h0"),
         ([*grid(1, 4), PlacementCandidate("x", "h1"), PlacementCandidate("y", "h2")], 1, "4 of 6 nodes are on host h0"),
         ([replace(seat, hint="primary") for seat in grid(3, 2)], 1, "6 nodes are declared as primaries"),

@@ -10,6 +10,7 @@ from ...errors import OperationError
 from ...pgbackrest import recovery
 from ...pgbackrest.repository import find_newest_backup
 from ..physical import extension_checks, physical_backup, recoverability, temporary_instance
+from ..scheduling import headroom
 from ..scheduling.context import BackupContext
 from ..scheduling.jobs import BackupJob
 from ..storage import clock, service_user
@@ -37,6 +38,7 @@ def run_drill(context: BackupContext, job: BackupJob) -> list[DrillResult]:
                 raise OperationError(
                     f"repository {repository['name']}: {contents.errors.get(number, 'no backup found')}"
                 )
+            headroom.require_headroom(context, item.size)
             plan = physical_backup.plan_restore(
                 context, own, recovery.RecoveryRequest(recovery.RecoveryTarget("latest"), label=item.label)
             )

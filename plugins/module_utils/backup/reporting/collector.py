@@ -126,11 +126,21 @@ def build_catalog_entry(backup: store.StoredBackup, repository: str, days: int =
 
 
 def parse_backup_age_limits(context: BackupContext) -> dict[str, BackupAgeLimits]:
-    """Return the backup age limits by engine."""
-    return {
+    """Return the backup age limits by engine. A host that leaves the dumps and drills to another one has no record of them."""
+    limits = {
         engine: BackupAgeLimits(float(entry.get("good", 0)), float(entry.get("proved", 0)))
         for engine, entry in (context.config.get("limits") or {}).items()
     }
+    if context.candidates[0] and not _has_taken_over(context):
+        return {engine: BackupAgeLimits(one.valid, 0) for engine, one in limits.items() if engine == "postgresql"}
+    return limits
+
+
+def _has_taken_over(context: BackupContext) -> bool:
+    """Return whether this host ran the latest of the jobs that belong to the first running member."""
+    names = (name for name, job in read_declared_jobs().items() if job["where"] == "first")
+    results = [result for name in names if (result := read_last_job_result(context, name))]
+    return bool(results) and max(results, key=lambda result: result.get("start", ""))["state"] != "skipped"
 
 
 def list_job_statuses(context: BackupContext) -> list[dict[str, Any]]:

@@ -73,6 +73,16 @@ class BackupContext:
         """User that runs the jobs, or an empty string for the calling user."""
         return self.config.get("user", "")
 
+    @property
+    def data_dirs(self) -> list[str]:
+        """Directories of the databases that run on this host."""
+        return list(self.config.get("data_dirs", ()))
+
+    @property
+    def candidates(self) -> list[str]:
+        """Addresses of the hosts that can run jobs with `where: first`, in order. This host is an empty string."""
+        return list(self.config.get("candidates", [""]))
+
     def require_config_section(self, name: str) -> Mapping[str, Any]:
         """Return a configuration section. Raises OperationError if it is missing."""
         section = self.config.get(name)
@@ -167,6 +177,17 @@ def find_skip_reason(cluster: PatroniCluster, member: str, where: str) -> str:
     if not chosen:
         raise OperationError("The Patroni cluster has no healthy member that can run this job")
     return "" if chosen[0] == member else f"{where} jobs currently run on {chosen[0]}"
+
+
+def find_first_running_member(context: BackupContext) -> str:
+    """Return the address of the first candidate whose PostgreSQL accepts connections, or an empty string for this host or for none."""
+    for address in context.candidates:
+        with contextlib.suppress(OSError):
+            socket.create_connection(
+                (address or "127.0.0.1", context.config["postgresql"]["port"]), PATRONI_SECONDS
+            ).close()
+            return address
+    return ""
 
 
 def require_free_space(path: str, needed: int, purpose: str) -> None:

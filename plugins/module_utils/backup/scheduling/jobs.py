@@ -17,7 +17,7 @@ PREFIX = "holdfast-backup-"
 UNIT_DIR = "/etc/systemd/system"
 MANAGED_HEADER = "# Written by Ansible (holdfast.persistence.backup)."
 KINDS = ("pgbackrest", "logical", "valkey", "events", "prune", "upload", "drill", "metrics")
-PLACEMENTS = ("here", "primary", "replica")
+PLACEMENTS = ("here", "primary", "replica", "first")
 IO_CLASSES = ("best-effort", "idle", "realtime", "none")
 SECTIONS = ("full", "schema", "data", "globals")
 # Jobs must be able to run commands as other users and kill them. PostgreSQL uses JIT compilation during drills.
@@ -80,10 +80,10 @@ _DAY = 86_400
 class BackupJob:
     """A scheduled job.
 
-    calendar is a systemd.time(7) expression. `where` is `here`, or restricts the job to the current primary or first replica. delay is
-    the maximum random delay. persistent enables catching up on missed runs. nice, io_class and io_priority set the scheduling priority.
-    rate limits writes in bytes per second (0 is unlimited). timeout limits the run time, and wait limits the time spent waiting for a
-    lock. All durations are in seconds. options depend on the kind.
+    calendar is a systemd.time(7) expression. `where` is `here`, or restricts the job to the current primary, the first replica or
+    the first running member. delay is the maximum random delay. persistent enables catching up on missed runs. nice, io_class and
+    io_priority set the scheduling priority. rate limits writes in bytes per second (0 is unlimited). timeout limits the run time, and
+    wait limits the time spent waiting for a lock. All durations are in seconds. options depend on the kind.
     """
 
     name: str

@@ -53,6 +53,7 @@ def build_cluster_status(
     declared: Mapping[str, Any] | None = None,
     ca_digests: Collection[str] = (),
     zones: Mapping[str, str] | None = None,
+    group_sizes: Mapping[str, int] | None = None,
 ) -> dict[str, Any]:
     """Build the status model.
 
@@ -64,6 +65,7 @@ def build_cluster_status(
         was not queried. The keys routes, served, backup, programs and trends are optional.
     declared: the expected Patroni timings, in seconds.
     ca_digests: digests of the controller's CA certificates.
+    group_sizes: the number of hosts in each inventory group.
     """
     served = answers.get("served") or [{}] * len(addresses)
     programs = answers.get("programs") or [{}] * len(addresses)
@@ -86,6 +88,7 @@ def build_cluster_status(
         "timing": timing,
         "declared": dict(declared or {}),
         "authorities": list(ca_digests),
+        "group_sizes": dict(group_sizes or {}),
         "vip": {"address": vip, "holders": [host["name"] for host in hosts if vip and vip in host["addresses"]]},
         "hosts": hosts,
         "patroni": _summarize_patroni(by_engine["patroni"]),

@@ -5,10 +5,12 @@ from __future__ import annotations
 
 import datetime
 import re
+from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from ....module_utils.formatting import format_count, format_size
+from ....module_utils.health import FAILOVER_HOSTS
 from ....module_utils.monitoring.status.cluster_status import collapse_whitespace
 from . import performance
 
@@ -22,14 +24,15 @@ NUMBER_OR_NONE = re.compile(rf"{NUMBER.pattern}|-?$")
 
 def render_status(model: StatusData) -> list[str]:
     """Return the output lines for a build_cluster_status result."""
+    has_replicas = model["group_sizes"].get("postgresql") != 1
     sections = [
         _format_header(model),
         _format_running_operations(model["hosts"]),
         _format_hosts(model["hosts"]),
-        _format_patroni_section(model["patroni"], model["hosts"]),
+        _format_patroni_section(model["patroni"], model["hosts"], has_replicas=has_replicas),
         _format_postgresql_settings(model["asked"]),
         _format_etcd_section(model["etcd"]),
-        _format_haproxy_section(model["routing"], model["asked"]),
+        _format_haproxy_section(model["routing"], model["asked"], has_replicas=has_replicas),
         _format_pgbouncer_section(model["pools"]),
         _format_valkey_section(model["valkey"]),
         _format_backups(model.get("backup") or []),
@@ -65,9 +68,23 @@ def _format_header(model: StatusData) -> list[str]:
     address = ""
     if vip["address"]:
         address = f", virtual IP {vip['address']} on {' and '.join(vip['holders']) or 'NO HOST'}"
+    hosts = format_count(len(model["hosts"]), "host")
     return [
-        f"{model['cluster']}: {len(model['hosts'])} hosts, timing profile {model['timing']}{address}  ({model['time']})"
+        f"{model['cluster']}: {hosts}, timing profile {model['timing']}{address}  ({model['time']})",
+        *_format_redundancy_note(model),
     ]
+
+
+def _format_redundancy_note(model: StatusData) -> list[str]:
+    """Name the databases that have too few hosts to fail over, which is a choice and not a fault."""
+    sizes = Counter[str](model["group_sizes"])
+    hosts = {"PostgreSQL": sizes["postgresql"], "Valkey": sizes["valkey"]}
+    if single := [name for name, count in hosts.items() if count == 1]:
+        return [f"No redundancy: {' and '.join(single)} on one host. To add hosts, see docs/small_clusters.md."]
+    voters = {**hosts, "PostgreSQL": sizes["etcd"]}
+    if manual := [name for name, count in voters.items() if hosts[name] and count < FAILOVER_HOSTS]:
+        return [f"Automatic failover of {' and '.join(manual)} needs three hosts. See docs/small_clusters.md."]
+    return []
 
 
 def _format_running_operations(hosts: Sequence[StatusData]) -> list[str]:
@@ -102,7 +119,9 @@ def _format_host_row(host: StatusData) -> tuple[str, ...]:
     return host["name"], host["address"], services, certificates
 
 
-def _format_patroni_section(patroni: StatusData | None, hosts: Sequence[StatusData]) -> list[str]:
+def _format_patroni_section(
+    patroni: StatusData | None, hosts: Sequence[StatusData], *, has_replicas: bool
+) -> list[str]:
     if patroni is None:
         return []
     if not patroni["members"]:
@@ -113,7 +132,8 @@ def _format_patroni_section(patroni: StatusData | None, hosts: Sequence[StatusDa
     )
     timing = ", ".join(f"{name} {value} s" for name, value in patroni["timing"].items() if value is not None)
     paused = "  PAUSED" if patroni["paused"] else ""
-    title = f"POSTGRESQL  leader {patroni['leader'] or 'NONE'}, {mode}{standbys}, {timing}{paused}"
+    replication = f"{mode}{standbys}, " if has_replicas else ""
+    title = f"POSTGRESQL  leader {patroni['leader'] or 'NONE'}, {replication}{timing}{paused}"
     rows = [
         (
             member["name"],
@@ -132,7 +152,7 @@ def _format_patroni_section(patroni: StatusData | None, hosts: Sequence[StatusDa
         *(
             f"  {_format_failover_mode(host)}"
             for host in hosts
-            if host["name"] == patroni["leader"] and not host["error"]
+            if has_replicas and host["name"] == patroni["leader"] and not host["error"]
         ),
         *history,
         *_format_errors(patroni),
@@ -217,9 +237,12 @@ def _format_findings(findings: Iterable[StatusData]) -> list[str]:
     return [f"  ! {finding['where']}: {finding['found']}" for finding in findings]
 
 
-def _format_haproxy_section(routing: Sequence[StatusData], probes: StatusData | None) -> list[str]:
+def _format_haproxy_section(
+    routing: Sequence[StatusData], probes: StatusData | None, *, has_replicas: bool
+) -> list[str]:
     if not routing:
         return []
+    empty = "NONE" if has_replicas else "-"
     header = ["balancer", "read-write", "read-only", "synchronous"]
     rows = [
         [
@@ -227,7 +250,10 @@ def _format_haproxy_section(routing: Sequence[StatusData], probes: StatusData | 
             *(
                 ["NO RESPONSE", "", ""]
                 if line["error"]
-                else [", ".join(names) or "NONE" for names in line["routes"].values()]
+                else [
+                    ", ".join(names) or ("NONE" if port == "read_write" else empty)
+                    for port, names in line["routes"].items()
+                ]
             ),
         ]
         for line in routing

@@ -11,7 +11,8 @@ from collections.abc import Mapping
 
 from ....module_utils.errors import OperationError
 from ....module_utils.formatting import format_count
-from ..framework import Context, OperatorMessage, Procedure, Stage, Step, Values
+from ...model.cluster import select_backup_host
+from ..framework import Context, OperatorMessage, Procedure, Stage, Step, Values, join_sentences
 from ..restore_postgresql import steps as restore_steps
 from ..restore_postgresql.preconditions import raise_if_problems
 from ..restore_postgresql.procedure import restore_cluster
@@ -31,8 +32,11 @@ def run(context: Context) -> Procedure:
     # An engine whose hosts were lost again starts over.
     record = {key: value for key, value in earlier.items() if with_data.get(key.removesuffix("_backup"))}
     record["request"] = restore_steps.build_recovery_target(options)
-    has_valkey_backups = context.groups.get("valkey") and context.groups.get("backup") and options["recovery_valkey"]
+    has_valkey_backups = (
+        context.groups.get("valkey") and context.plan["backup"]["has_file_backups"] and options["recovery_valkey"]
+    )
     needs_postgresql, needs_valkey = "postgresql" not in record, bool(has_valkey_backups) and "valkey" not in record
+    backup_host = select_backup_host(context.groups, ())
     (kit,) = (yield steps.restore_passphrases(context.hosts[:1])).values()
     has_passphrases = not (is_preview and kit["changed"])
 
@@ -52,7 +56,7 @@ def run(context: Context) -> Procedure:
     pauses_backups = (needs_postgresql or needs_valkey) and not is_preview
     context = yield Stage("begin", {"has_passphrases": has_passphrases, "pauses_backups": pauses_backups})
     if needs_valkey and "valkey_backup" not in record and not is_preview:
-        for result in (yield steps.fetch_valkey_backup(context.list_play_hosts("backup"))).values():
+        for result in (yield steps.fetch_valkey_backup(backup_host)).values():
             if "output" in result:
                 record["valkey_backup"] = result["output"]
     yield _save_recovery_record(context, record)
@@ -67,7 +71,7 @@ def run(context: Context) -> Procedure:
 
     context = yield Stage("restore_valkey")
     if needs_valkey and not is_preview:
-        for result in (yield steps.restore_valkey(context.list_play_hosts("backup"), record)).values():
+        for result in (yield steps.restore_valkey(backup_host, record)).values():
             if "key_count" in result:
                 keys, moment = format_count(result["key_count"], "key"), record["valkey_backup"]["moment"]
                 record["valkey"] = f"{keys} as of {moment} (backup {result['label']})"
@@ -78,7 +82,9 @@ def run(context: Context) -> Procedure:
         raise OperationError(f"The recovery failed on {failed}", "Fix the error above, then rerun the playbook")
     if not is_preview:
         yield restore_steps.mark_restore_finished(members, {"restore": record["postgresql"]["restore"]})
-        yield OperatorMessage(_summarize_recovery(record, has_restored, context.plan["secrets_dir"]))
+        report = _summarize_recovery(record, has_restored, context.plan["secrets_dir"])
+        engines = (f"PostgreSQL was recovered to {report['postgresql']}.", f"Valkey: {report['valkey']}.")
+        yield OperatorMessage(report, summary=join_sentences(*engines, *report["warnings"], report["applications"]))
     yield steps.delete_recovery_record(context.hosts)
 
 

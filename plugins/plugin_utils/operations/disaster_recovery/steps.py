@@ -36,26 +36,24 @@ def preview_restore(host: StepHost, arguments: Values) -> Tasks:
 
 
 @step("Fetch the latest Valkey backup")
-def fetch_valkey_backup(host: StepHost) -> Tasks:
+def fetch_valkey_backup(_host: StepHost) -> Tasks:
     """Return the backup's details as `output`."""
-    if host.plan["backup"]["stores_files"]:
-        yield Task("_backup_command", {"arguments": ["fetch-valkey"]})
+    yield Task("_backup_command", {"arguments": ["fetch-valkey"]})
 
 
 @step("Load the Valkey backup")
 def restore_valkey(host: StepHost, record: Values) -> Tasks:
     """Return the `key_count` and the `label`."""
-    if host.plan["backup"]["stores_files"]:
-        arguments = {
-            "client_cert": f"{host.plan['tls_dir']}/backup.pem",
-            "nodes": host.plan["valkey"]["endpoints"],
-            "cluster": host.plan["name"],
-            "backup_dir": host.plan["backup"]["dir"],
-            "label": record["valkey_backup"]["label"],
-            # Applications that still have valid credentials may have written keys already.
-            "existing": "replace",
-        }
-        yield Task("valkey_restore", {**host.plan["valkey"]["connection"], **arguments})
+    arguments = {
+        "client_cert": f"{host.plan['tls_dir']}/backup.pem",
+        "nodes": host.plan["valkey"]["endpoints"],
+        "cluster": host.plan["name"],
+        "backup_dir": host.plan["backup"]["dir"],
+        "label": record["valkey_backup"]["label"],
+        # Applications that still have valid credentials may have written keys already.
+        "existing": "replace",
+    }
+    yield Task("valkey_restore", {**host.plan["valkey"]["connection"], **arguments})
 
 
 @step("Record the recovery progress")

@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from ....module_utils.errors import OperationError
 from ...playbook_spec.host_policy import expand_host_selectors
 from ..framework import Context, OperatorMessage, Procedure, Stage, StepError, Values
-from ..rolling_steps import move_valkey_primaries, wait_for_host_services
+from ..rolling_steps import can_switch_over, move_valkey_primaries, wait_for_host_services
 from . import steps
 
 
@@ -17,8 +17,7 @@ def run(context: Context) -> Procedure:
     members = context.list_group_hosts("postgresql")
     states = yield steps.inspect_reboot_reasons(context.hosts)
     clusters = yield steps.find_primary(members[:1])
-    can_switch = len(members) > 1 and len(context.plan["patroni"]["candidates"]) > 1
-    primary = clusters[members[0]]["leader"] if can_switch else ""
+    primary = clusters[members[0]]["leader"] if can_switch_over(context) else ""
     # Requests left by an interrupted run may be months old, so they must not narrow a forced run.
     forced = ["reboot_force is set"] if context.options["reboot_force"] else []
     reasons = {name: [*state.get("reboot", ()), *forced] for name, state in states.items()}

@@ -10,9 +10,9 @@ from ..framework import Context, Values
 
 
 def require_other_hosts(context: Context, host: str, groups: Iterable[str]) -> None:
-    """Raise OperationError if the host is the last one in a group. The preflight rules cover Valkey."""
+    """Raise OperationError if the host is the last one in a group."""
     for group in groups:
-        if group == "valkey" or list(context.groups[group]) != [host]:
+        if list(context.groups[group]) != [host]:
             continue
         problem = f"Nothing was changed. {host} is the last host in the {group} group"
         if group == "backup":

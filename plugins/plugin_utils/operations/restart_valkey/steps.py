@@ -17,7 +17,7 @@ from .planner import InstanceRestart
 def drain_instance(host: StepHost, restart: InstanceRestart) -> Tasks:
     """In replication mode, an earlier switchover may have promoted the instance, so the module decides."""
     yield build_valkey_wait_task(host, 60)
-    if host.plan["valkey"]["mode"] == "replication":
+    if host.plan["valkey"]["mode"] == "replication" and host.plan["valkey"]["replicas"]:
         yield build_valkey_switchover_task(host)
     elif restart.needs_failover:
         yield build_valkey_failover_task(host, restart.port, "away_from")

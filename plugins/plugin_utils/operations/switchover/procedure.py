@@ -5,6 +5,7 @@ from __future__ import annotations
 
 from ....module_utils.errors import OperationError
 from ..framework import Context, OperatorMessage, Procedure, Values, VariableQuery, join_sentences
+from ..rolling_steps import can_switch_over
 from ..shared_steps import inspect_pools, resume_pools
 from . import preconditions, steps
 
@@ -17,6 +18,11 @@ ARCHIVE_WARNING = (
 def run(context: Context) -> Procedure:
     """Promote a replica. Patroni holds the only state, so a rerun simply starts from the current leader."""
     members, balancers = context.list_play_hosts("postgresql"), context.list_group_hosts("balancer")
+    if not can_switch_over(context) and not context.options["switchover_candidate"]:
+        raise OperationError(
+            "Nothing was changed. A switchover needs a second member that can be promoted",
+            "Add hosts as described in docs/small_clusters.md",
+        )
     status = (yield VariableQuery("__preconditions"))[members[0]]
     preconditions.require_reachable_leader(status, members)
     selection = (yield steps.select_candidate([status["leader"]], status["ineligible"]))[status["leader"]]
@@ -47,6 +53,11 @@ def run(context: Context) -> Procedure:
     if set(context.groups.get("backup", ())) & set(context.plan["hosts_down"]):
         yield OperatorMessage(ARCHIVE_WARNING)
     pauses = {name: resumed.get(name, {}).get("pause") or {} for name in balancers}
+    longest = max((pause.get("seconds") or 0 for pause in pauses.values()), default=0)
+    summary = join_sentences(
+        f"{cluster['leader']} is now the primary, on timeline {cluster['timeline']}, and {old} is a replica.",
+        longest and f"Clients of the pools waited for at most {longest:.1f} s.",
+    )
     yield OperatorMessage(
         {
             "previous_leader": old,
@@ -56,7 +67,8 @@ def run(context: Context) -> Procedure:
             "checkpoint_seconds": selection["checkpoints"],
             "pause_seconds": {name: pause.get("seconds") for name, pause in pauses.items()},
             "resumed_by": {name: pause.get("reason") for name, pause in pauses.items()},
-        }
+        },
+        summary=summary,
     )
 
 

@@ -21,14 +21,18 @@ class MemberUpdate:
     packages: Sequence[str]
     restarts_patroni: bool
     is_leader: bool
+    can_switch_over: bool = True
 
     def __str__(self) -> str:
         scope = "Patroni and PostgreSQL" if self.restarts_patroni else "PostgreSQL"
-        switchover = ", after a switchover with the pools paused" if self.is_leader else ""
+        how = "after a switchover" if self.can_switch_over else "in place"
+        switchover = f", {how} with the pools paused" if self.is_leader else ""
         return f"{self.name}: {', '.join(self.reasons)} (restarts {scope}{switchover})"
 
 
-def plan_restarts(members: Sequence[Values], status: Mapping[str, Values]) -> list[MemberUpdate]:
+def plan_restarts(
+    members: Sequence[Values], status: Mapping[str, Values], *, can_switch_over: bool = True
+) -> list[MemberUpdate]:
     """Return the updates in order: asynchronous replicas, then synchronous standbys, then the leader.
 
     members: the `members` result of patroni_cluster_info. status: the _package_status result for each member.
@@ -39,7 +43,10 @@ def plan_restarts(members: Sequence[Values], status: Mapping[str, Values]) -> li
         if reasons := [*own.get("reasons", []), *_describe_pending_restart(member)]:
             packages = own.get("newer", [])
             restarts_patroni = bool(packages or own.get("outdated"))
-            updates.append(MemberUpdate(member["name"], reasons, packages, restarts_patroni, member["role"] in LEADERS))
+            is_leader = member["role"] in LEADERS
+            updates.append(
+                MemberUpdate(member["name"], reasons, packages, restarts_patroni, is_leader, can_switch_over)
+            )
     return updates
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from ..framework import StepHost, Task, Tasks, step
 from ..rolling_steps import build_patroni_wait_task, build_systemd_task
-from ..shared_steps import build_health_wait_task, build_package_upgrade_task
+from ..shared_steps import SUPPRESS_PRIMARY_ALERTS, build_health_wait_task, build_package_upgrade_task
 
 
 @step("Check for package updates and processes that need a restart")
@@ -40,6 +40,22 @@ def restart_member(host: StepHost, restarts_patroni: bool) -> Tasks:
         yield Task(
             "patroni_member", {**host.plan["patroni"]["connection"], "state": "restarted", "pending": True, "wait": 120}
         )
+
+
+@step("Run a checkpoint to shorten the shutdown")
+def run_checkpoint(host: StepHost) -> Tasks:
+    """Clients are not paused yet."""
+    psql = [f"{host.plan['platform']['postgresql']['bin_dir']}/psql", "--no-psqlrc", "--command=CHECKPOINT"]
+    connection = f"port={host.plan['ports']['postgresql']} user=postgres dbname=postgres"
+    yield Task("ansible.builtin.command", {"argv": [*psql, connection]})
+
+
+@step("Restart Patroni and PostgreSQL", defers_errors=True)
+def restart_only_primary(host: StepHost) -> Tasks:
+    """Wait until the member has taken the leader lock again."""
+    yield SUPPRESS_PRIMARY_ALERTS
+    yield build_systemd_task("patroni.service", "restarted")
+    yield build_patroni_wait_task(host)
 
 
 @step("Determine why PostgreSQL did not start", defers_errors=True)

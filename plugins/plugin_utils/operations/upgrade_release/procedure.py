@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from ....module_utils.errors import OperationError
 from ..framework import Context, OperatorMessage, Procedure, Stage, Step, StepError, Values, VariableQuery
-from ..rolling_steps import move_valkey_primaries, stop_rebalance_timer, wait_for_host_services
+from ..rolling_steps import can_switch_over, move_valkey_primaries, stop_rebalance_timer, wait_for_host_services
 from . import steps
 from .planner import HostUpgradeState, find_upgrade_blockers, plan_host_order
 
@@ -39,11 +39,14 @@ def run(context: Context) -> Procedure:
     primary = order.pop() if order and order[-1].name == leader else None
     for host in order:
         yield from _upgrade_host(context, host)
-    context = yield Stage("primary", {"needs_switchover": bool(primary)})
+    context = yield Stage("primary", {"needs_switchover": bool(primary) and can_switch_over(context)})
     _require_no_failed_hosts(context)
     yield steps.rebuild_collated_indexes(members)
     if primary:
         yield from _upgrade_host(context, primary)
+        if not can_switch_over(context):
+            # Without a switchover, the primary has only now changed its libraries.
+            yield steps.rebuild_collated_indexes(members)
     yield Step("Upgrade pgBackRest", pgbackrest_hosts, task_file=f"{TASKS}/upgrade_pgbackrest.yml")
 
 
