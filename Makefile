@@ -8,6 +8,7 @@ export HOLDFAST_LAB ?= holdfast
 export HOLDFAST_LAB_DIR ?= $(CURDIR)/.lab
 export HOLDFAST_SUITE ?= trixie
 export HOLDFAST_VALKEY_MODE ?= $(VALKEY_MODE)
+export HOLDFAST_HOSTS ?= $(HOSTS)
 export ANSIBLE_CONFIG := $(CURDIR)/ansible.cfg
 export PATH := $(CURDIR)/.venv/bin:$(PATH)
 # Tests start thousands of processes, and without bytecode each one would compile the collection again.
@@ -43,7 +44,7 @@ lock: ## Pin requirements-dev.txt and its dependencies with hashes (requires uv)
 	pins=$$(uv pip compile --universal --python-version 3.11 --generate-hashes --no-header --no-annotate requirements-dev.txt) && \
 		head=$$(head --lines=2 tools/requirements.lock) && printf '%s\n' "$$head" "$$pins" > tools/requirements.lock
 
-lab: ## Deploy the whole stack on this machine and show its status (VALKEY_MODE=replication)
+lab: ## Deploy the whole stack on this machine and show its status (HOSTS=1, VALKEY_MODE=replication)
 	@tools/lab
 
 lab-hosts: bootstrap ## Start the lab's hosts without deploying anything

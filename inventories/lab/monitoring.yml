@@ -4,4 +4,4 @@
 plugin: ansible.builtin.constructed
 strict: true
 groups:
-  monitoring: inventory_hostname == 'backup1' and lookup('ansible.builtin.env', 'HOLDFAST_MONITORING') == '1'
+  monitoring: "'backup' in group_names and lookup('ansible.builtin.env', 'HOLDFAST_MONITORING') == '1'"

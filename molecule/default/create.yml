@@ -8,6 +8,8 @@
     ansible_python_interpreter: "{{ ansible_playbook_python }}"
     lab_hosts: "{{ groups['all'] | sort }}"
     lab_tools: "{{ playbook_dir }}/../../tools"
+    lab_client_ports: [5000, 5001, 5002, 6379, 6432, 7001, 7002, 26379]
+    lab_is_published: "{{ lab_hosts | length == 1 and lookup('ansible.builtin.env', 'HOLDFAST_LAB_PUBLISH') == '1' }}"
     # Never escalate privileges on the controller, even if the inventory enables become.
     ansible_become: false
   tasks:
@@ -50,6 +52,7 @@
         security_opts: [seccomp=unconfined, apparmor=unconfined]
         cgroupns_mode: private
         stop_signal: SIGRTMIN+3
+        published_ports: "{{ lab_client_ports | map('regex_replace', '.+', '127.0.0.1:\\g<0>:\\g<0>') if lab_is_published else [] }}"
         tmpfs: [/run, /run/lock, /tmp]
         volumes:
           - "{{ item.stdout }}/archives:/var/cache/apt/archives"

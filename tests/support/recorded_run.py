@@ -39,8 +39,9 @@ class RecordedRun:
     def __init__(self, playbook: str, directory: Path, inventories: Sequence[Path], limit: str) -> None:
         recording = json.loads(RECORDING.read_text(encoding="utf-8"))
         self._playbook, self._loader = playbook, DataLoader()
-        # The lab's inventory script is left out, because it describes the environment of this process.
-        self._inventory = InventoryManager(self._loader, [str(INVENTORY / "hosts.yml"), *map(str, inventories)])
+        # The lab's other inventory script is left out, because it describes the environment of this process.
+        with mock.patch.dict("os.environ", HOLDFAST_HOSTS="4"):
+            self._inventory = InventoryManager(self._loader, [str(INVENTORY / "hosts"), *map(str, inventories)])
         for name, value in {"lab_name": "recorded", "lab_dir": directory, "lab_network": recording["network"]}.items():
             self._inventory.groups["all"].set_variable(name, str(value))
         self._manager = VariableManager(self._loader, self._inventory)

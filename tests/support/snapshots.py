@@ -41,6 +41,7 @@ MAX_AGE = 2 * 3600
 DEFAULTS = {
     "HOLDFAST_SUITE": "trixie",
     "HOLDFAST_LAB_CONNECTION": "docker",
+    "HOLDFAST_HOSTS": "",
     "HOLDFAST_MONITORING": "",
     "HOLDFAST_VALKEY_MODE": "",
 }
