@@ -120,22 +120,21 @@ def user(account: User) -> User:
     return account
 
 
-def test_readme_installs_a_collection_whose_playbooks_run_by_name(user: User) -> None:
-    # The fixture has run the first commands.
-    assert README.startswith(INSTALL_ANSIBLE)
-    user.run(ACTIVATE + README.removeprefix(INSTALL_ANSIBLE), cwd=user.clone)
+def test_readme_installs_a_collection_whose_playbooks_run_by_name(user: User, tmp_path: Path) -> None:
+    # The fixture has installed Ansible with pip, which the README offers instead of its first command.
+    user.run(ACTIVATE + README.removeprefix("sudo apt install ansible-core\n"), cwd=user.clone)
 
-    # With a local connection, preflight inspects this machine and finds that it lacks the sample inventory's addresses.
     variables = {
-        "ansible_connection": "local",
         "ansible_become": False,
         "ansible_python_interpreter": "{{ ansible_playbook_python }}",
         "ansible_remote_tmp": str(user.home / ".ansible/tmp"),
-        "preflight_skip_rules": ["package_unavailable"],
     }
-    playbook = "ansible-playbook --inventory inventories/mine holdfast.persistence.preflight"
-    command = f"{playbook} --extra-vars {shlex.quote(json.dumps(variables))}"
-    output = user.run(ACTIVATE + command, cwd=user.home / "holdfast", status=2)
+    playbook = f"{ACTIVATE}ansible-playbook --extra-vars {shlex.quote(json.dumps(variables))} holdfast.persistence"
+    user.run(f"{playbook}.init -e init_hosts=localhost", cwd=tmp_path)
+
+    # Preflight finds the inventory through ansible.cfg, inspects this machine, and sees that it lacks the address.
+    wrong = {"cluster_address": "203.0.113.9", "preflight_skip_rules": ["package_unavailable"]}
+    output = user.run(f"{playbook}.preflight -e {shlex.quote(json.dumps(wrong))}", cwd=tmp_path, status=2)
     assert "[address_not_on_host]" in output
     assert "[host_unreachable]" not in output
 

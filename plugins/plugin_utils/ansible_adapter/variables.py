@@ -33,3 +33,9 @@ def get_extra_variables(loader: Any) -> dict[str, Any]:
 def get_cli_option_values(option: str) -> tuple[str, ...]:
     """Return the values of a command-line option: `tags`, `skip_tags`, or `args` for the playbooks."""
     return tuple(context.CLIARGS.get(option) or ())
+
+
+def get_cli_login_options() -> tuple[str | None, str | None, bool]:
+    """Return the values of --user, --private-key and --ask-become-pass."""
+    options = context.CLIARGS
+    return options.get("remote_user"), options.get("private_key_file"), bool(options.get("become_ask_pass"))

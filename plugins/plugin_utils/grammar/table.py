@@ -88,6 +88,9 @@ OPTIONS: dict[str, Syntax] = {
     "events_export_until": g.LINE,
     "events_import_accept_locks": [g.NUMBER],
     "events_import_archive": g.WORD,
+    "init_cluster_name": g.CLUSTER,
+    "init_hosts": [g.LINE],
+    "init_virtual_ip": g.ADDRESS,
     "kubernetes_backup_repository": g.STORAGE,
     "kubernetes_backup_retention": Grammar("days, weeks or months, such as 30d", r"[1-9][0-9]*[dwm]"),
     "kubernetes_backup_schedule": Grammar(

@@ -59,7 +59,7 @@ def test_make_targets_and_playbooks_exist(document: Path) -> None:
     text = document.read_text(encoding="utf-8")
     assert set(re.findall(r"\bmake ([a-z][a-z0-9-]*)\b(?=[`\s#])", code(text))) <= targets
     assert set(re.findall(r"holdfast\.persistence\.([a-z_]+)", text)) <= playbooks | others
-    assert set(re.findall(r"`(?:playbooks/)?([a-z_]+)\.yml`", text)) <= playbooks | {"mkdocs"}
+    assert set(re.findall(r"`(?:playbooks/)?([a-z_]+)\.yml`", text)) <= playbooks | {"inventory", "mkdocs"}
 
 
 def code(text: str) -> str:

@@ -27,7 +27,7 @@ POLICIES = {
     path.stem: specification.parse_spec(path.stem, read_yaml(path)).hosts
     for path in sorted(ROOT.glob("playbooks/specs/*.yml"))
 }
-READ_ONLY = {"check", "endpoints", "kubernetes", "preflight", "report", "status"}
+READ_ONLY = {"check", "endpoints", "init", "kubernetes", "preflight", "report", "status"}
 
 
 def list_problems(playbook: str, selected: list[str], down: list[str]) -> str:
@@ -40,6 +40,7 @@ def render_table() -> str:
     return "".join(
         f"| `{name}.yml` | {' | '.join('stops' if list_problems(name, *case) else 'runs' for case in cases)} |\n"
         for name in POLICIES
+        if name != "init"
     )
 
 

@@ -76,7 +76,8 @@ def test_every_playbook_has_a_specification() -> None:
     assert sorted(SPECS) == NAMES
 
 
-@pytest.mark.parametrize("path", PLAYBOOKS, ids=lambda path: path.stem)
+# init.yml runs without an inventory.
+@pytest.mark.parametrize("path", [path for path in PLAYBOOKS if path.stem != "init"], ids=lambda path: path.stem)
 def test_playbook_begins_with_validation(path: Path) -> None:
     first = read_yaml(path)[0]
     assert first["ansible.builtin.import_playbook"] == "_common/validate.yml"
@@ -156,7 +157,7 @@ def test_every_tier_tag_is_checked_for_hosts() -> None:
 
 def test_playbooks_that_change_or_check_a_cluster_require_one() -> None:
     # These playbooks fail with their own errors about a name, a confirmation or a preflight rule.
-    own = {"adopt", "destroy", "kubernetes", "preflight", "remove_node", "replace_node", "site"}
+    own = {"adopt", "destroy", "init", "kubernetes", "preflight", "remove_node", "replace_node", "site"}
     assert {name for name, contract in SPECS.items() if not contract.required_groups} == own
 
 

@@ -18,7 +18,10 @@ from ansible_collections.holdfast.persistence.plugins.action._preflight import (
     build_cluster_model,
     report_unreachable_hosts,
 )
+from ansible_collections.holdfast.persistence.plugins.module_utils.errors import OperationError
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import first_inventory
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.cluster import GROUPS
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.inventory import parse_facts
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight import validation
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
@@ -218,3 +221,41 @@ def test_every_rule_is_documented():
     page = (ROOT / "docs" / "preflight.md").read_text(encoding="utf-8")
     rows = [line.split("`")[1] for line in page[page.index("## Rules") :].splitlines() if line.startswith("| `")]
     assert sorted(rows) == list(validation.RULE_NAMES)
+
+
+def plan_first_inventory(entries: list[str], addresses: list[str], vip: str = "", **facts):
+    hosts = first_inventory.parse_hosts(entries)
+    probed = {name: parse_facts(build_probe(address) | facts) for name, address in zip(hosts, addresses, strict=True)}
+    return first_inventory.plan_inventory(hosts, probed, "main", vip)
+
+
+@pytest.mark.parametrize("count", range(1, 8))
+def test_generated_inventory_passes_preflight(read, tmp_path, count):
+    addresses = [f"192.0.2.{10 + number}" for number in range(1, count + 1)]
+    plan = plan_first_inventory(addresses, addresses, "192.0.2.10")
+    for name, text in first_inventory.render_files(plan, first_inventory.Login("deploy")).items():
+        (tmp_path / name).write_text(text)
+    verdict = validation.run_preflight(read(tmp_path / "inventory.yml"))
+    assert verdict.problems == ()
+    assert ("backup_single_copy" in [one.rule for one in verdict.warnings]) == (count <= 3)
+
+
+def test_generated_inventory_uses_the_own_address_of_a_host_behind_nat():
+    plan = plan_first_inventory(["203.0.113.7:2222"], ["192.0.2.11"])
+    assert plan.hosts == {
+        "node1": {"ansible_host": "203.0.113.7", "ansible_port": 2222, "cluster_address": "192.0.2.11"}
+    }
+
+
+@pytest.mark.parametrize(
+    ("entries", "more", "message"),
+    [
+        (["db1", "192.0.2.11"], {}, "Several entries of init_hosts have the address 192.0.2.11"),
+        (["two words"], {}, "init_hosts contains 'two words'"),
+        (["db1"], {"vip": "198.51.100.1"}, "Choose an unused address in 192.0.2.0/24"),
+        (["db1"], {"address": "192.0.2.11"}, "db1 already belongs to a cluster"),
+    ],
+)
+def test_no_inventory_is_generated_for_bad_input(entries, more, message):
+    with pytest.raises(OperationError, match=message):
+        plan_first_inventory(entries, ["192.0.2.11"] * len(entries), **more)
