@@ -11,6 +11,7 @@ from typing import Any
 from ansible import constants, context
 from ansible.plugins.callback.default import CallbackModule as DefaultCallback
 
+from ...module_utils.host.polling import Deadline
 from .stage_log import SLOW_SECONDS, StageLog, describe_outcome
 
 # The message of a debug task with such a name is printed at the end, and replaces the structured messages of its play.
@@ -84,7 +85,7 @@ class BriefCallback(PlainErrorCallback):
 
     def __init__(self) -> None:
         super().__init__()
-        self._started = self._waited = time.monotonic()
+        self._started, self._next_wait_report = time.monotonic(), Deadline(SLOW_SECONDS)
         self._stage = StageLog("", self._started)
         self._advice: str | None = None
         self._reports: dict[str, None] = {}
@@ -107,6 +108,7 @@ class BriefCallback(PlainErrorCallback):
     def v2_playbook_on_task_start(self, task: Any, is_conditional: bool) -> None:
         """All hosts have finished the previous task, so its changes can be printed."""
         self._print_lines(self._stage.report_progress(time.monotonic()))
+        self._next_wait_report.restart()
         super().v2_playbook_on_task_start(task, is_conditional)
 
     def v2_playbook_on_no_hosts_matched(self) -> None:
@@ -149,8 +151,8 @@ class BriefCallback(PlainErrorCallback):
         """Report a task that is waiting for a condition, at most once in SLOW_SECONDS."""
         if not self._is_brief:
             super().v2_runner_retry(result)
-        elif (now := time.monotonic()) - max(self._waited, self._stage.started) >= SLOW_SECONDS:
-            self._waited = now
+        elif self._next_wait_report.is_expired:
+            self._next_wait_report.restart()
             self._print_lines([*self._stage.announce(), f"  {result.host.get_name()}: {result.task.name} (waiting)"])
 
     def v2_playbook_on_stats(self, stats: Any) -> None:
