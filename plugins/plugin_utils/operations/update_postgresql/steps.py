@@ -45,9 +45,7 @@ def restart_member(host: StepHost, restarts_patroni: bool) -> Tasks:
 @step("Run a checkpoint to shorten the shutdown")
 def run_checkpoint(host: StepHost) -> Tasks:
     """Clients are not paused yet."""
-    psql = [f"{host.plan['platform']['postgresql']['bin_dir']}/psql", "--no-psqlrc", "--command=CHECKPOINT"]
-    connection = f"port={host.plan['ports']['postgresql']} user=postgres dbname=postgres"
-    yield Task("ansible.builtin.command", {"argv": [*psql, connection]})
+    yield Task("_postgresql_query", {"query": "CHECKPOINT", "login_port": host.plan["ports"]["postgresql"]})
 
 
 @step("Restart Patroni and PostgreSQL", defers_errors=True)
