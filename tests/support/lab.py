@@ -38,7 +38,7 @@ INVENTORY_VALUES = {
     "secrets": "{{ cluster_secrets_dir }}",
     "directory": "{{ lab_dir }}",
     "suite": "{{ lab_suite }}",
-    "backup": "{{ 'backup' in group_names }}",
+    "backup": "{{ 'backup' in group_names and 'postgresql' not in group_names }}",
     "monitored": "{{ 'monitoring' in groups }}",
 }
 PSQL = f'exec {NEWEST_PSQL} -XAtq -v ON_ERROR_STOP=1 -U postgres "$@"'
@@ -59,7 +59,7 @@ sys.exit(answer.status != 200)
 class Lab:
     """One inventory's view of a lab.
 
-    name is the prefix of the containers and cluster is cluster_name. hosts and addresses cover the hosts outside the backup group,
+    name is the prefix of the containers and cluster is cluster_name. hosts and addresses leave out a dedicated backup host,
     all_hosts covers every host. directory holds connection.env and the secrets.
     """
 
