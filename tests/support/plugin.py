@@ -21,6 +21,7 @@ FULL_ONLY = {
     "adopt": "test_adopt.py",
     "akka_azure_migrate": "test_azure_migration.py",
     "demote_cluster": "test_standby_cluster.py",
+    "init": "test_init.py",
     "promote_cluster": "test_standby_cluster.py",
     "upgrade_postgresql": "test_upgrade_postgresql.py",
     "upgrade_release": "test_upgrade_release.py",
