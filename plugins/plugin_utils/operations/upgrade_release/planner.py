@@ -68,9 +68,15 @@ def find_upgrade_blockers(hosts: Sequence[HostUpgradeState], target: str, releas
     pending = list_pending_hosts(hosts, target)
     return [
         *_check_release_path(hosts, former, target),
-        *(_check_group_redundancy(hosts) if pending else ()),
+        *(_check_group_redundancy(hosts) if pending and not is_small_cluster(hosts) else ()),
         *_check_host_readiness(pending),
     ]
+
+
+def is_small_cluster(hosts: Sequence[HostUpgradeState]) -> bool:
+    """Return whether the cluster is one of one or two hosts, which by design is unavailable while a host is down."""
+    serving = [host for host in hosts if host.groups & _MINIMUM_HOSTS.keys()]
+    return len(serving) < _MINIMUM_HOSTS["etcd"] and sum("etcd" in host.groups for host in serving) <= 1
 
 
 def _check_release_path(hosts: Sequence[HostUpgradeState], former: str, target: str) -> Iterator[str]:

@@ -7,7 +7,7 @@ from ....module_utils.errors import OperationError
 from ..framework import Context, OperatorMessage, Procedure, Stage, Step, StepError, Values, VariableQuery
 from ..rolling_steps import can_switch_over, move_valkey_primaries, stop_rebalance_timer, wait_for_host_services
 from . import steps
-from .planner import HostUpgradeState, find_upgrade_blockers, plan_host_order
+from .planner import HostUpgradeState, find_upgrade_blockers, is_small_cluster, plan_host_order
 
 TASKS = "_upgrade_release/tasks"
 
@@ -31,6 +31,8 @@ def run(context: Context) -> Procedure:
             f" will run on two Debian releases. PostgreSQL stays at version {context.plan['platform']['postgresql']['version']}.",
             announces_change=True,
         )
+        if is_small_cluster(hosts):
+            yield OperatorMessage("With fewer than three hosts, the cluster is unavailable while a host is upgraded.")
         yield Step("Record the PostgreSQL version", context.hosts, task_file=f"{TASKS}/record_version.yml")
         yield steps.hold_pgbackrest(pgbackrest_hosts)
     else:
