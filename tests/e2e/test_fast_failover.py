@@ -168,14 +168,14 @@ def test_last_balancer_keeps_the_virtual_ip(targets: FaultTargets) -> None:
     holder = injectors.find_vip_holder(targets)
     for machine in targets.others(holder):
         injectors.run("docker", "kill", machine.container)
-    time.sleep(FAST_FAILOVER_LIMIT)
+    time.sleep(FAST_FAILOVER_LIMIT)  # A partitioned balancer would have given it up by now.
     assert targets.balancer() == holder
 
 
 def test_noise_causes_no_failover(lab: Lab, targets: FaultTargets) -> None:
     primary = targets.primary()
     before = lab.sql(START_TIME, host=primary.name)
-    with Ledger.reconnecting(lab) as ledger:
+    with Ledger.pooled(lab, clients=1, pause=0.1) as ledger:
         print(dict(noise.disturb(targets, NOISE_MINUTES * 60, create_seeded_random())))
     assert lab.sql(START_TIME, host=primary.name) == before
     assert ledger.lost() == []

@@ -44,7 +44,7 @@ def test_running_job_is_stopped_when_the_disk_fills(tmp_path: Path, disk: Simple
         headroom.protect_databases(build_context(tmp_path, tmp_path), uses_memory=False),
     ):
         disk.free = GIB
-        time.sleep(30)
+        time.sleep(30)  # The limit must interrupt this.
     assert signal.getitimer(signal.ITIMER_REAL) == (0, 0)
 
 
