@@ -7,7 +7,6 @@
 from __future__ import annotations
 
 import os
-import tempfile
 from pathlib import Path
 
 from ansible.module_utils.common.yaml import yaml_load
@@ -15,6 +14,7 @@ from ansible.module_utils.parsing.convert_bool import boolean
 from ansible.plugins.action import ActionBase
 
 from ..module_utils.errors import AggregateError, OperationError
+from ..module_utils.host.files.content import create_file
 from ..modules._init import DOCUMENTATION
 from ..plugin_utils.ansible_adapter.variables import get_cli_login_options, get_extra_variables, get_untemplated_vars
 from ..plugin_utils.arguments import parse_argument_spec
@@ -72,11 +72,7 @@ class ActionModule(ActionBase):
                 "Run init.yml in another directory, or edit the existing inventory",
             )
         for name, text in {} if self._task.check_mode else missing.items():
-            with tempfile.NamedTemporaryFile("w", encoding="utf-8", dir=".", prefix=".init-") as file:
-                print(text, end="", file=file, flush=True)
-                os.chmod(file.name, 0o644)
-                # Unlike a rename, this fails if the file has appeared in the meantime.
-                os.link(file.name, name)
+            create_file(os.path.abspath(name), text, mode=0o644)
         diff = [{"before": "", "after": text, "after_header": name} for name, text in missing.items()]
         return {
             "changed": bool(missing),

@@ -3,18 +3,16 @@
 
 from __future__ import annotations
 
-import contextlib
 import os
 import secrets
 import string
-import tempfile
 from collections.abc import Mapping
 from functools import cached_property
 from pathlib import Path
 from typing import Any
 
 from ...module_utils.errors import OperationError
-from ...module_utils.host.files.content import fsync_path
+from ...module_utils.host.files.content import create_file, fsync_path
 from ..model.secrets import KEY
 from ..model.variables import Variables
 
@@ -65,19 +63,12 @@ def get_secret_creation_options(task_vars: Mapping[str, Any]) -> dict[str, bool]
 
 
 def _write_file_if_absent(path: str, value: str) -> None:
-    """Create a file atomically. The first concurrent writer wins, because link() never replaces a file."""
-    handle, temporary = tempfile.mkstemp(dir=os.path.dirname(path), prefix=".new-")
+    """Create a file, unless a concurrent writer is first."""
     try:
-        with os.fdopen(handle, "w", encoding="utf-8") as stream:
-            stream.write(value + "\n")
-            stream.flush()
-            os.fsync(stream.fileno())
-        with contextlib.suppress(FileExistsError):
-            os.link(temporary, path)
-    finally:
-        os.unlink(temporary)
-    # A host may start using the secret immediately, so the directory entry must also survive a power failure.
-    fsync_path(os.path.dirname(path))
+        create_file(path, value + "\n", mode=0o600)
+    except FileExistsError:
+        # A host may start using the secret before the other writer has flushed the directory.
+        fsync_path(os.path.dirname(path))
 
 
 class SecretResolver:

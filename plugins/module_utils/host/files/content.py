@@ -6,7 +6,7 @@ from __future__ import annotations
 import contextlib
 import os
 import tempfile
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 
 
 def read_text(path: str) -> str:
@@ -27,7 +27,23 @@ def replace_file(
     if it raises, the original file is kept.
     Raises OSError.
     """
-    handle, temporary = tempfile.mkstemp(dir=os.path.dirname(path), prefix=".new-")
+    with _write_temporary_file(os.path.dirname(path), content, mode, uid, gid) as temporary:
+        if validate is not None:
+            validate(temporary)
+        os.replace(temporary, path)
+
+
+def create_file(path: str, content: str, *, mode: int) -> None:
+    """Create a file atomically and durably. Raises FileExistsError if another writer was first, and OSError."""
+    with _write_temporary_file(os.path.dirname(path), content, mode) as temporary:
+        # Unlike a rename, this never replaces a file.
+        os.link(temporary, path)
+
+
+@contextlib.contextmanager
+def _write_temporary_file(directory: str, content: str, mode: int, uid: int = -1, gid: int = -1) -> Iterator[str]:
+    """Yield the path of a flushed file. Afterward, remove that name and flush the directory."""
+    handle, temporary = tempfile.mkstemp(dir=directory, prefix=".new-")
     try:
         with os.fdopen(handle, "w", encoding="utf-8") as stream:
             os.fchown(handle, uid, gid)
@@ -35,14 +51,11 @@ def replace_file(
             stream.write(content)
             stream.flush()
             os.fsync(handle)
-        if validate is not None:
-            validate(temporary)
-        os.replace(temporary, path)
-        fsync_path(os.path.dirname(path))
-    except BaseException:
+        yield temporary
+    finally:
         with contextlib.suppress(FileNotFoundError):
             os.unlink(temporary)
-        raise
+    fsync_path(directory)
 
 
 def set_permissions(path: str, *, mode: int, uid: int = -1, gid: int = -1) -> None:

@@ -7,8 +7,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
+from ....module_utils.health import FAILOVER_HOSTS
+
 # Minimum number of hosts for a component to stay available while one host is down.
-_MINIMUM_HOSTS = {"etcd": 3, "postgresql": 2, "balancer": 2, "valkey": 2}
+_MINIMUM_HOSTS = {"etcd": FAILOVER_HOSTS, "postgresql": 2, "balancer": 2, "valkey": 2}
 # The apt cache temporarily contains packages from both releases, and obsolete libraries stay installed.
 _REQUIRED_FREE_MIB = 3072
 
@@ -76,7 +78,7 @@ def find_upgrade_blockers(hosts: Sequence[HostUpgradeState], target: str, releas
 def is_small_cluster(hosts: Sequence[HostUpgradeState]) -> bool:
     """Return whether the cluster is one of one or two hosts, which by design is unavailable while a host is down."""
     serving = [host for host in hosts if host.groups & _MINIMUM_HOSTS.keys()]
-    return len(serving) < _MINIMUM_HOSTS["etcd"] and sum("etcd" in host.groups for host in serving) <= 1
+    return len(serving) < FAILOVER_HOSTS and sum("etcd" in host.groups for host in serving) <= 1
 
 
 def _check_release_path(hosts: Sequence[HostUpgradeState], former: str, target: str) -> Iterator[str]:
