@@ -446,7 +446,8 @@ def kill_primary_and_etcd_leader(lab: FaultTargets) -> InjectedFault:
 def kill_all_hosts(lab: FaultTargets) -> InjectedFault:
     """Kill all hosts at once."""
     machines = list(lab.machines.values())
-    power_off(lab.name, lab.machines)
+    # In a schedule, another fault may have killed one already.
+    power_off(lab.name, [machine.name for machine in machines if machine.state != "exited"])
 
     def happened() -> str:
         return ", ".join(machine.name for machine in machines if machine.state == "running")
