@@ -63,6 +63,10 @@ options:
   monitor_password:
     description: Password for O(monitor_user). If omitted, base backup progress is not queried.
     type: str
+  monitor_cert:
+    description: PEM file with the client certificate and key of O(monitor_user). Defaults to O(client_cert).
+    type: path
+    version_added: 0.4.0
   unit:
     description:
       - Name of Patroni's systemd unit on this host.
@@ -88,6 +92,7 @@ EXAMPLES = r"""
     client_cert: /etc/ssl/holdfast/postgresql.pem
     wait: 300
     monitor_password: "{{ vault_monitor_password }}"
+    monitor_cert: /etc/ssl/holdfast/rewinder.pem
     expect:
       members: [node1]
     unit: patroni.service

@@ -7,6 +7,7 @@ Results are verified with patronictl, etcdctl and HAProxy, independently of the 
 from __future__ import annotations
 
 import json
+import re
 import subprocess
 import time
 from collections.abc import Iterator
@@ -203,3 +204,13 @@ def test_module_restarts_reloads_and_reinitializes(lab: Lab, replica: Member, tm
     rejected = Member(lab, lab.leader(), tmp_path).run(state="reinitialized")
     assert rejected["failed"]
     assert "Run switchover.yml first" in rejected["msg"]
+
+
+def test_progress_of_a_base_backup_is_reported(lab: Lab) -> None:
+    """The query needs the rewinder user's own certificate. site.yml uses the same login to extend its timeout."""
+    host, data = lab.hosts[min(set(lab.hosts) - {lab.leader()})], "/var/lib/postgresql/*/lab"
+    host.check_output("chmod -x /usr/local/lib/holdfast/pgbackrest-replica")
+    host.check_output(f"systemctl stop patroni && rm -r {data} && systemctl start patroni")
+    freeze = f"until ls {data}*/base/*/[0-9]*; do sleep 0.01; done; pkill -STOP --exact pg_basebackup"
+    host.check_output("timeout 60 sh -c %s", freeze)
+    assert re.search(r"creating replica .* copied \d", lab.play("status").stdout)

@@ -6,7 +6,7 @@
     module: holdfast.persistence.patroni_cluster_info
     options: >-
       {{ cluster_plan.patroni.connection
-         | combine({'monitor_password': lookup('holdfast.persistence._secret_value', cluster_plan.postgresql_rewind_password)}) }}
+         | combine(lookup('holdfast.persistence._secret_value', cluster_plan.patroni.monitor_login)) }}
     candidates:
       url: "{{ cluster_plan.patroni.urls }}"
   register: __asked_patroni

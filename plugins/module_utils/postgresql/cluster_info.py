@@ -15,6 +15,7 @@ from .client import SqlClient, SqlError, build_tls_parameters
 MONITOR_OPTIONS: dict[str, Any] = {
     "monitor_user": {"type": "str", "default": "rewinder"},
     "monitor_password": {"type": "str", "no_log": True},
+    "monitor_cert": {"type": "path"},
 }
 # See "Base Backup Progress Reporting" in the PostgreSQL manual. The total is 0 if there is no estimate.
 PROGRESS_QUERY = """
@@ -38,9 +39,8 @@ def read_basebackup_progress(cluster: PatroniCluster, params: Mapping[str, Any])
     leader = cluster.leader
     if not params["monitor_password"] or not copying_members or leader is None:
         return {}
-    client = SqlClient(
-        leader.host, leader.port, params["monitor_user"], params["monitor_password"], build_tls_parameters(params)
-    )
+    tls = build_tls_parameters({**params, "client_cert": params["monitor_cert"] or params["client_cert"]})
+    client = SqlClient(leader.host, leader.port, params["monitor_user"], params["monitor_password"], tls)
     try:
         with client.connect() as connection:
             rows = connection.fetch_rows(PROGRESS_QUERY)

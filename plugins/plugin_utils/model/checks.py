@@ -86,7 +86,7 @@ def _build_postgresql_queries(cluster: Cluster, host: ClusterHost) -> dict[str, 
     queries: dict[str, Section] = {
         "patroni": {
             **patroni.build_connection_options(host),
-            "monitor_password": secrets.build_password_ref("postgresql_rewind"),
+            **patroni.build_monitor_options(host),
             "candidates": {"url": cluster.list_member_urls(host, "postgresql", "patroni")},
         },
         "member": patroni.build_server_check_options(host),

@@ -49,6 +49,14 @@ def build_connection_options(host: ClusterHost) -> Section:
     return {"url": format_url(host.address, host.ports["patroni"]), **host.build_tls_options("postgresql")}
 
 
+def build_monitor_options(host: ClusterHost) -> Section:
+    """Return the options with which patroni_cluster_info queries the leader. The certificate must be that of the user."""
+    return {
+        "monitor_password": secrets.build_password_ref("postgresql_rewind"),
+        "monitor_cert": host.locate_certificate("rewinder.pem"),
+    }
+
+
 def build_replication_check_args(cluster: Cluster, host: ClusterHost) -> Section:
     """Return the options for the postgresql_replication_check module."""
     port = host.ports["postgresql"]
@@ -107,6 +115,7 @@ def build_plan_section(cluster: Cluster, host: ClusterHost) -> Section:
     passwords = build_user_password_refs(host)
     common: Section = {
         "connection": build_connection_options(host),
+        "monitor_login": build_monitor_options(host),
         # systemd would interpret the backslash that escapes the space in the isolation level.
         "exporter_options": build_session_options(**MONITOR_SETTINGS, default_transaction_isolation=None),
         "urls": cluster.list_member_urls(host, "postgresql", "patroni"),

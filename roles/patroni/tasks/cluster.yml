@@ -11,7 +11,8 @@
 - name: cluster | Wait until the member is running
   holdfast.persistence.patroni_cluster_info:
     wait: "{{ cluster_plan.patroni.start_timeout }}"
-    monitor_password: "{{ lookup('holdfast.persistence._secret_value', cluster_plan.postgresql_rewind_password) }}"
+    monitor_password: "{{ lookup('holdfast.persistence._secret_value', cluster_plan.patroni.monitor_login.monitor_password) }}"
+    monitor_cert: "{{ cluster_plan.patroni.monitor_login.monitor_cert }}"
     expect:
       members: ["{{ inventory_hostname }}"]
       minimum_synchronous: "{{ [cluster_plan.patroni.healthy.minimum_synchronous, ansible_play_hosts | length - 1] | min }}"
