@@ -9,6 +9,7 @@ import json
 import shutil
 import subprocess
 import threading
+import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field, replace
@@ -18,13 +19,18 @@ from typing import Any
 import pytest
 import valkey
 from support import INVENTORIES, backups, upgrades, workload
+from support.faults.prometheus import FOR_PEOPLE, Prometheus
 from support.lab import Lab, eventually
 from support.ledger import Ledger
 from support.servers import object_stores, valkey_load
-from support.snapshots import BARE, create_hosts
+from support.snapshots import BARE, Snapshot, create_hosts, wait_until_booted
 from valkey.exceptions import ValkeyClusterException, ValkeyError
 
 ONE_HOST = replace(BARE, name="bare-one-host", inventories=(INVENTORIES / "one_host",))
+# The inventory of `make lab HOSTS=1`, whose only host is also in the backup group.
+DEVELOPMENT_LAB = Snapshot(
+    "one-host", ready=wait_until_booted, environment={"HOLDFAST_HOSTS": "1", "HOLDFAST_MONITORING": "1"}
+)
 HAPROXY_VALKEY_PORT = 6379
 KIT_PASSPHRASE = {"HOLDFAST_KIT_PASSPHRASE": "the passphrase of a test kit"}
 JOB = "/usr/local/sbin/holdfast-backup run %s"
@@ -199,7 +205,6 @@ def test_one_host_has_every_feature_and_grows(lab: Lab, tmp_path: Path, mode: st
     replace(BARE, name="bare-one-old-host", environment={"HOLDFAST_HOSTS": "1", "HOLDFAST_SUITE": upgrades.OLD_SUITE})
 )
 def test_one_host_upgrades_debian_and_postgresql(lab: Lab) -> None:
-    """This is the inventory of `make lab HOSTS=1`, whose only host is also in the backup group."""
     lab.play("molecule/default/converge.yml")
     lab.sql("CREATE TABLE marks (name text COLLATE \"en-x-icu\" PRIMARY KEY); INSERT INTO marks VALUES ('kept')")
     version = upgrades.read_server_version(lab)
@@ -214,3 +219,105 @@ def test_one_host_upgrades_debian_and_postgresql(lab: Lab) -> None:
     lab.play("upgrade_postgresql", confirm_upgrade=lab.cluster)
     assert upgrades.read_server_version(lab) > version
     assert lab.sql("TABLE marks") == "kept"
+
+
+@pytest.mark.snapshot(DEVELOPMENT_LAB)
+def test_one_host_raises_no_alert_and_reboots(lab: Lab) -> None:
+    lab.play("backup")
+    lab.play("restore_drill")
+    prometheus = Prometheus(lab)
+
+    def find_problems() -> list[dict[str, str]]:
+        # Pending alerts count too, because most would fire only after several minutes.
+        return prometheus.series(f"ALERTS{{{FOR_PEOPLE}}} or up == 0 or absent(holdfast_collected_timestamp_seconds)")
+
+    assert eventually(find_problems, [].__eq__, 180) == []
+    host = lab.all_hosts["node1"]
+    lab.sql("CREATE TABLE marks AS SELECT 'kept'", host="node1")
+    host.check_output("touch /run/before-reboot")
+    upgrades.allow_reboots(lab)
+    lab.play("reboot", reboot_force=True)
+    assert not host.file("/run/before-reboot").exists
+    assert lab.sql("TABLE marks", host="node1") == "kept"
+    workload.assert_check_passes(lab)
+
+
+@pytest.mark.snapshot(replace(DEVELOPMENT_LAB, disks=("/var",)))
+def test_drill_leaves_disk_space_and_memory_to_the_databases(lab: Lab) -> None:
+    host = lab.all_hosts["node1"]
+    assert eventually(lambda: host.run("pg_isready").succeeded, bool, 60)
+    lab.play("backup")
+
+    def run_drill() -> str:
+        with Ledger.pooled(lab, clients=1, pause=0.2) as ledger:
+            failures = lab.play("restore_drill", restore_drill_engines="postgresql", expect="failure").failures
+        assert (ledger.errors, ledger.lost()) == ([], [])
+        assert host.check_output("find /var/lib/holdfast -name PG_VERSION") == ""
+        return failures
+
+    # The backup fits, but this table is only in the WAL, so the drill reaches the limit during the replay.
+    lab.sql("CREATE TABLE large AS SELECT repeat('x', 1000) FROM generate_series(1, 300000)", host="node1")
+    lab.sql("SELECT pg_switch_wal(); CHECKPOINT", host="node1")
+    archived = "SELECT count(*) FROM pg_ls_archive_statusdir() WHERE name LIKE '%.ready'"
+    assert eventually(lambda: lab.sql(archived, host="node1"), "0".__eq__, 120) == "0"
+    size, free = map(int, host.check_output("df --block-size=1 --output=size,avail /var | tail -1").split())
+    host.check_output(f"fallocate --length {free - size // 10 - (200 << 20)} /var/filler")
+    assert "free, but 1.6 GiB is reserved for the databases" in run_drill()
+    host.check_output("rm /var/filler")
+
+    # A container cannot use up the memory that it shares with this machine, so it only sees less.
+    host.check_output(
+        "sed 's/^MemAvailable:.*/MemAvailable: 1048576 kB/' /proc/meminfo > /run/meminfo && mount --bind /run/meminfo /proc/meminfo"
+    )
+    assert "memory is reserved for the databases" in run_drill()
+    host.check_output("umount /proc/meminfo")
+    lab.play("restore_drill")
+
+
+@contextlib.contextmanager
+def lose_host(lab: Lab, name: str) -> Iterator[None]:
+    subprocess.run(["docker", "kill", f"{lab.name}-{name}"], check=True)
+    yield
+    subprocess.run(["docker", "start", f"{lab.name}-{name}"], check=True)
+    wait_until_booted(lab)
+    lab.wait_for_replicas(180)
+
+
+def can_write_to_valkey(lab: Lab) -> bool:
+    try:
+        with connect_to_valkey(lab) as client:
+            return all(client.set(f"probe:{number}", "x") for number in range(10))
+    except (ValkeyError, ValkeyClusterException):
+        return False
+
+
+@pytest.mark.snapshot(ONE_HOST)
+@pytest.mark.parametrize("mode", ["cluster", "replication"])
+def test_two_hosts_behave_as_documented(lab: Lab, tmp_path: Path, mode: str) -> None:
+    """node1 is the only etcd member. This follows the table in docs/small_clusters.md."""
+    (tmp_path / "mode.json").write_text(json.dumps({"all": {"vars": {"valkey_mode": mode}}}))
+    lab = lab.including(INVENTORIES / "one_host_doubled", tmp_path / "mode.json")
+    create_hosts(lab)
+    lab.play("molecule/default/converge.yml")
+    assert "needs three hosts" in lab.play("status").stdout
+
+    def assert_valkey_recovers() -> None:
+        assert eventually(lambda: can_write_to_valkey(lab), bool, 120)
+
+    with Ledger.reconnecting(lab) as ledger:
+        for primary in ("node1", "node2"):
+            lab.play("switchover", switchover_candidate=primary)
+            with lose_host(lab, "node2"):
+                print(f"primary {primary}: {ledger.wait_for_recovery(time.time(), 90):.1f} s of downtime")
+                # When node2 has returned once, its Valkey primary has handed over to node1.
+                is_available = mode == "replication" or primary == "node2"
+                assert eventually(lambda: can_write_to_valkey(lab), is_available.__eq__, 30) == is_available
+            assert_valkey_recovers()
+        lab.play("switchover", switchover_candidate="node2")
+        with lose_host(lab, "node1"):
+            writable = "psql -XAtU postgres -c 'SELECT pg_is_in_recovery()' | grep -x f"
+            assert eventually(lambda: lab.hosts["node2"].run(writable).failed, bool, 60)
+        commits = len(ledger.acknowledged)
+        assert eventually(lambda: len(ledger.acknowledged) > commits, bool, 60)
+        assert_valkey_recovers()
+    assert ledger.lost() == []

@@ -317,7 +317,7 @@ def _read_shell_variables(script: str) -> dict[str, str]:
         check=True,
     )
     pairs = (pair.partition("=") for pair in shell.stdout.split("\0") if pair)
-    return {name: value for name, _equals, value in pairs if name.startswith(("PG", "VALKEY"))}
+    return {name: value for name, _equals, value in pairs if name.startswith(("PG", "VALKEY", "PROMETHEUS"))}
 
 
 def parse_segment_number(name: str) -> int:

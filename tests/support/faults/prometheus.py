@@ -16,6 +16,7 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 from typing import Any
 
 from support.faults.targets import FaultTargets, LabError
+from support.lab import Lab
 
 Labels = dict[str, str]
 # Ignore disk, memory and clock alerts that reflect the underlying machine, which all lab hosts share.
@@ -27,7 +28,7 @@ FIRING = f'ALERTS{{alertstate="firing",{FOR_PEOPLE}}}'
 class Prometheus:
     """The lab's Prometheus. Raises LabError if the lab has none."""
 
-    def __init__(self, lab: FaultTargets) -> None:
+    def __init__(self, lab: FaultTargets | Lab) -> None:
         if "PROMETHEUS_URL" not in lab.environment:
             raise LabError("this lab has no monitoring host: HOLDFAST_MONITORING=1 make lab")
         self._environment = lab.environment
