@@ -1,7 +1,7 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
 # Without nodes.conf, a server starts with a new node ID. With a corrupt nodes.conf, it fails to start.
-- name: service | Rebuild missing or corrupt nodes.conf files
+- name: service | Prepare the instances that have no valid nodes.conf
   holdfast.persistence._valkey_identity:
     address: "{{ cluster_plan.address }}"
     ports: "{{ cluster_plan.valkey.ports }}"
