@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from . import backup, balancer, etcd, patroni, secrets, tls, valkey
+from . import backup, balancer, etcd, patroni, tls, valkey
 from .cluster import Cluster, ClusterHost, Section
 from .services import SERVICES, list_helper_names, list_systemd_units
 
