@@ -51,14 +51,16 @@ HEAD = """# Failover downtime
 Downtime is the longest interval without an acknowledged write during an [injected fault](../faults.md).
 All times are in seconds. The hosts, clients and probes share two cores, so CPU contention affects the results.
 
-Results from 2026 predate [fast failover](operations.md#fast-failover), and apply to clusters where it is off.
-
 To add measurements to this page, run `make bench BENCH=failover` or `make faults`.
 
 In the fault names, `stopped` means frozen with `SIGSTOP`, and `down` means killed without a restart. An `isolated` host has no network,
 while a host that is `partitioned from peers` remains reachable by clients. `inbound` and `outbound` refer to peer traffic only.
 """
-ROUTES = """The columns are defined as follows:
+# Trials before this date ran without the primary lease.
+FAST_FAILOVER_DATE = "2027-01-01"
+CURRENT = "## With fast failover\n\nThis is the default. See also the [comparison with release 0.3](operations.md#fast-failover).\n"
+EARLIER = "## Without fast failover\n\nThese results predate [fast failover](../fast_failover.md), and apply to clusters where it is off.\n"
+ROUTES = """The columns of the tables are defined as follows:
 
 - PostgreSQL downtime is measured through both PgBouncer (on the virtual IP) and HAProxy (with a multi-host connection string).
   The table shows the longer of the two.
@@ -70,6 +72,7 @@ ROUTES = """The columns are defined as follows:
 COMPARISON = """## Comparison with autobase
 
 autobase was measured with its default settings on three similar Debian 13 hosts. A client wrote through HAProxy every 10 ms.
+The figures for holdfast are those of the first table, in which some faults have only one run.
 
 | Fault | Individual autobase runs | Median for autobase | Median for holdfast | Ratio |
 |---|---|---|---|---|
@@ -148,10 +151,13 @@ def merge_trials(kept: Sequence[Mapping[str, Any]], fresh: Sequence[Mapping[str,
 
 def render_page(figures: Sequence[Mapping[str, Any]], chance: str) -> str:
     """Render the page, omitting sections without results. `chance` is the random schedules section."""
-    parts = [HEAD]
-    if figures:
-        parts += [report.render_downtime_table(figures), ROUTES, render_valkey_section(figures)]
-    parts.append(render_comparison(figures))
+    current = [one for one in figures if one["date"] >= FAST_FAILOVER_DATE]
+    earlier = [one for one in figures if one["date"] < FAST_FAILOVER_DATE]
+    parts = [HEAD, *([ROUTES] if figures else [])]
+    for heading, trials in ((CURRENT, current), (EARLIER, earlier)):
+        parts += [heading, report.render_downtime_table(trials)] if trials else []
+    parts += [render_valkey_section(figures)] if figures else []
+    parts.append(render_comparison(current or earlier))
     if chance:
         parts.append(chance)
     return "\n".join(parts)

@@ -56,3 +56,10 @@ def test_schedule_section_is_kept_without_new_results() -> None:
     old = benchmark_page.render_page([RUN], f"{benchmark_page.CHANCE}\nthe table\n")
     assert benchmark_page.render_page([RUN], benchmark_page.render_random_section([], old)) == old
     assert benchmark_page.render_random_section([], "") == ""
+
+
+def test_runs_with_and_without_fast_failover_are_not_mixed() -> None:
+    text = benchmark_page.render_page([RUN | {"date": "2026-12-01"}, RUN | {"date": "2027-01-05"}], "")
+    current, earlier = text.split("## With fast failover")[1].split("## Without fast failover")
+    assert f"| {RUN['fault']} | 1 |" in current
+    assert f"| {RUN['fault']} | 1 |" in earlier
