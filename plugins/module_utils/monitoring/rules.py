@@ -114,6 +114,8 @@ RULES_BY_COMPONENT = {
         Rule("slot_recreated", CRITICAL, "member", "logical-slots",
              "No declared logical slot has been recreated, as happens after a restore."),
         Rule("slot_retained_wal", EITHER, "postgresql", "disk-full", "Every slot retains less than 1 GiB (8 GiB) of WAL."),
+        Rule("wal_retention_space", WARNING, "member", "disk-full",
+             "The WAL that `max_slot_wal_keep_size` and `max_wal_size` allow fits into the free disk space."),
         Rule("archiving", CRITICAL, "postgresql", "archiving", "The last attempt to archive WAL succeeded."),
         Rule("archive_override", CRITICAL, "postgresql", "archiving", "The archive settings are not overridden with `ALTER SYSTEM`."),
         Rule("archiving_off", INFO, "postgresql", "", "`archive_mode` is on."),

@@ -8,7 +8,7 @@ from typing import cast
 
 from ...module_utils.pgbackrest import command_options
 from ..tls.common_name import shorten_common_name
-from . import extensions, secrets
+from . import extensions, secrets, tuning
 from .cluster import (
     LOCAL_REPOSITORY_TYPES,
     POSTGRESQL_SOCKET_DIR,
@@ -70,6 +70,10 @@ def build_pgbackrest_section(cluster: Cluster, host: ClusterHost) -> Section:
     return {
         "repositories": [_hide_repository_secrets(entry) for entry in listed],
         "own_repositories": own,
+        "process_max": settings.pgbackrest_process_max
+        or tuning.compute_pgbackrest_processes(host.facts.cpus, is_restore=False),
+        "restore_process_max": settings.pgbackrest_process_max
+        or tuning.compute_pgbackrest_processes(host.facts.cpus, is_restore=True),
         "directories": [{"path": path, "owner": "postgres", "mode": "0750"} for path in host.repository_directories],
         "sources": sources,
         "addresses": cluster.list_data_host_addresses(host),

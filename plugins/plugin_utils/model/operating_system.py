@@ -10,13 +10,14 @@ from ...module_utils.host.apt import versions
 from .. import package_source
 from ..grammar.definitions import split_hba_line
 from ..urls import parse_ip_address
-from . import boot, extensions
+from . import boot, extensions, patroni
 from .cluster import GROUPS, Cluster, ClusterHost, Section, deduplicate, include_if
 from .services import SERVICES, FirewallScope, find_reachability_port, list_ports, list_services
 
 FIREWALL_RULES = "/etc/holdfast/firewall.nft"
 # A host that has one of these files has been configured before.
 MARKERS = (FIREWALL_RULES, "/etc/sysctl.d/60-holdfast.conf")
+HUGE_PAGE_POOL = "/sys/kernel/mm/hugepages/hugepages-2048kB"
 EXPORTER_UNITS = ("", "-alertmanager", "-node-exporter", "-postgres-exporter", "-redis-exporter")
 
 
@@ -25,7 +26,7 @@ def build_plan_section(cluster: Cluster, host: ClusterHost) -> Section:
     settings = host.settings
     if not host.facts:
         return {}
-    hugepages, closes = settings.host_transparent_hugepages, _is_internal_port_firewalled(cluster, host)
+    closes = _is_internal_port_firewalled(cluster, host)
     users = [service.user for service in list_services(host) if not service.is_user_packaged]
     sets = host.platform.packages
     major = host.platform.postgresql
@@ -56,7 +57,7 @@ def build_plan_section(cluster: Cluster, host: ClusterHost) -> Section:
             **(settings.host_sysctl_valkey if host.is_in_group("valkey") else {}),
             **settings.host_sysctl_extra,
         },
-        "hugepages": {} if hugepages == "unchanged" else {"/sys/kernel/mm/transparent_hugepage/enabled": hugepages},
+        **_build_huge_page_settings(host),
         # The packages enable these units, which must not listen without TLS after an interrupted run and a reboot.
         "exporter_conditions": [
             {
@@ -78,6 +79,24 @@ def build_plan_section(cluster: Cluster, host: ClusterHost) -> Section:
         **boot.build_systemd_drop_ins(host, host.facts),
         **_build_firewall_rules(cluster, host),
     }
+
+
+def _build_huge_page_settings(host: ClusterHost) -> Section:
+    """Return the kernel settings to apply at once, and those to apply at boot.
+
+    A running server does not use pages that are reserved later, so reserving them at once would take the memory of shared_buffers
+    twice. Until the next boot, the kernel allocates them when PostgreSQL starts, provided that it finds enough contiguous memory.
+    """
+    settings, mode = host.settings, host.settings.host_transparent_hugepages
+    live: Section = {} if mode == "unchanged" else {"/sys/kernel/mm/transparent_hugepage/enabled": mode}
+    is_manual = any("hugepages" in name for name in (*settings.host_sysctl, *settings.host_sysctl_extra))
+    pages = 0
+    # The pool belongs to the whole machine.
+    if host.facts and host.is_in_group("postgresql") and not host.facts.container and not is_manual:
+        pages = patroni.count_member_huge_pages(host, host.facts) if settings.host_reserve_huge_pages else 0
+    reserved = {f"{HUGE_PAGE_POOL}/nr_hugepages": pages} if pages else {}
+    live |= {f"{HUGE_PAGE_POOL}/nr_overcommit_hugepages": pages} if pages else {}
+    return {"hugepages": live, "boot_hugepages": live | reserved}
 
 
 def list_required_packages(host: ClusterHost, cluster: Cluster | None = None) -> list[str]:

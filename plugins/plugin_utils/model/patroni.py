@@ -10,6 +10,7 @@ from ...module_utils.errors import OperationError
 from ...module_utils.host.apt.versions import is_version_at_least
 from ...module_utils.patroni.cluster import REPORTING_TAGS
 from ...module_utils.postgresql import session_defaults
+from ...module_utils.postgresql.settings import parse_shared_buffers
 from ...module_utils.postgresql.sql import build_session_options
 from ...module_utils.reserved_users import LIMITED
 from ..applications.pools import READ_ONLY_SUFFIX, SESSION_SUFFIX
@@ -149,7 +150,8 @@ def _build_member_configuration(cluster: Cluster, host: ClusterHost, facts: Host
     settings = host.settings
     platform, port = host.platform, host.ports["postgresql"]
     workload = _select_workload_profile(cluster, host)
-    tuned = tuning.compute_parameters(_compute_tuning_resources(host, facts), workload)
+    machine = _compute_tuning_resources(host, facts)
+    tuned = tuning.compute_parameters(machine, workload)
     workers = _compute_worker_count(cluster)
     dynamic = _build_dynamic_config(host, _build_cluster_parameters(host, int(workers.value), without=tuned))
     local = _build_tuned_parameters(host, tuned)
@@ -171,7 +173,7 @@ def _build_member_configuration(cluster: Cluster, host: ClusterHost, facts: Host
         # standby_cluster is set at bootstrap. After that only promote_cluster.yml and demote_cluster.yml add or remove it.
         "standby_dynamic": {**dynamic, "standby_cluster": standby} if settings.patroni_standby_cluster else dynamic,
         "local_parameters": local,
-        "tuning": {"workload": workload, "workers": workers.value, "reasons": reasons},
+        "tuning": {"workload": workload, "workers": workers.value, "memory": machine.memory, "reasons": reasons},
         "enables_watchdog": settings.patroni_watchdog == "required" and facts.watchdog.get("owner") != "postgres",
         "all_parameters": {**coerce_to_mapping(coerce_to_mapping(dynamic["postgresql"])["parameters"]), **local},
         "hba_rules": _build_hba_rules(cluster, host),
@@ -356,8 +358,25 @@ def _compute_tuning_resources(host: ClusterHost, facts: HostFacts) -> tuning.Hos
     settings = host.settings
     mount = boot.find_mount_point(host.wal_dir or settings.patroni_data_dir, facts)
     disk = {one.mount: one.size_mib for one in facts.filesystems}.get(mount, 0)
-    memory = settings.patroni_memory or facts.memory_mib
-    return tuning.HostResources(memory, facts.cpus, settings.patroni_max_connections, disk, settings.patroni_storage)
+    # Release 0.3 tuned for the exact size and did not record it.
+    recorded = (to_integer(facts.tuning.get("memory")) or facts.memory_mib) if facts.tuning else 0
+    return tuning.HostResources(
+        settings.patroni_memory or tuning.select_memory_size(facts.memory_mib, recorded),
+        facts.cpus,
+        settings.patroni_max_connections,
+        disk,
+        settings.patroni_storage,
+        has_wal_disk=mount != boot.find_mount_point(settings.patroni_data_dir, facts),
+    )
+
+
+def count_member_huge_pages(host: ClusterHost, facts: HostFacts) -> int:
+    """Return the number of huge pages that a member's shared memory needs, or 0 if it should use none."""
+    tuned = tuning.compute_shared_buffers(_compute_tuning_resources(host, facts).memory)
+    given = {**_get_declared_parameters(host), **host.settings.patroni_host_parameters}
+    if str(given.get("huge_pages")).lower() in ("off", "false", "no", "0") or given.get("huge_page_size"):
+        return 0
+    return tuning.count_huge_pages(parse_shared_buffers(given.get("shared_buffers") or tuned.value) >> 20)
 
 
 def _build_tuned_parameters(host: ClusterHost, tuned: Mapping[str, tuning.TunedParameter]) -> Section:

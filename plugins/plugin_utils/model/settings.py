@@ -164,6 +164,7 @@ class CommonSettings:
     host_package_source = RoleVariable[object]((g.WORD, FreeFormMapping(g.WORD, g.TEXT, nested=True)))
     host_packages_extra = RoleVariable[list[str]]([g.PACKAGE])
     host_prevent_restarts = RoleVariable[bool]()
+    host_reserve_huge_pages = RoleVariable[bool]()
     host_sysctl = RoleVariable[Document](_SYSCTL)
     host_sysctl_extra = RoleVariable[Document](_SYSCTL)
     host_sysctl_valkey = RoleVariable[Document](_SYSCTL)
@@ -404,6 +405,7 @@ class BackupSettings:
     pgbackrest_archive_timeout = RoleVariable[int]()
     pgbackrest_backup_standby = RoleVariable[str]()
     pgbackrest_options = RoleVariable[Document](g.PGBACKREST_OPTIONS, is_sensitive=True)
+    pgbackrest_process_max = RoleVariable[int]()
     pgbackrest_repositories = RoleVariable[list[schema.BackupDestination]](
         [{**REPOSITORY, "name": g.STORAGE, "host": g.HOST}]
     )

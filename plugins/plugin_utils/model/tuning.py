@@ -12,13 +12,17 @@ from typing import NamedTuple
 
 @dataclass(frozen=True)
 class HostResources:
-    """The resources available to PostgreSQL. memory and disk (the WAL file system size, 0 if unknown) are in MiB."""
+    """The resources available to PostgreSQL. memory and disk (the WAL file system size, 0 if unknown) are in MiB.
+
+    has_wal_disk is false if the WAL shares its file system with the tables.
+    """
 
     memory: int
     cpus: int
     connections: int
     disk: int = 0
     storage: str = "ssd"
+    has_wal_disk: bool = False
 
 
 class TunedParameter(NamedTuple):
@@ -37,6 +41,12 @@ class _WorkloadProfile(NamedTuple):
     wal: int
 
 
+# A smaller change in a host's memory, as a fraction, does not justify a restart.
+_MEMORY_TOLERANCE = 0.05
+# Below this size of shared_buffers, in MiB, page tables cost less than 16 MiB per connection.
+_HUGE_PAGES_THRESHOLD = 8192
+HUGE_PAGE_MIB = 2
+
 _PROFILES = {
     "oltp": _WorkloadProfile(1, 256, 4, 16384),
     "mixed": _WorkloadProfile(2, 512, 8, 32768),
@@ -47,6 +57,31 @@ _PROFILES = {
 def compute_worker_processes(cpus: int) -> int:
     """Return max_worker_processes: one per core, and six for logical replication, but at least PostgreSQL's default."""
     return max(8, cpus + 6)
+
+
+def select_memory_size(measured: int, recorded: int = 0) -> int:
+    """Return the memory to tune for, in MiB. recorded is the size that the member was last tuned for, or 0.
+
+    MemTotal changes by a few MiB with every kernel. Rounding gives identical hosts the same settings, and keeping the recorded size
+    covers a host whose memory is next to a rounding boundary.
+    """
+    if abs(measured - recorded) <= recorded * _MEMORY_TOLERANCE:
+        return recorded
+    return measured - measured % (1 << max(0, measured.bit_length() - 6))
+
+
+def count_huge_pages(shared_buffers: int) -> int:
+    """Return the number of huge pages to reserve for shared_buffers of this many MiB, or 0 if they are not worth reserving.
+
+    The buffer descriptors, the mapping table and the checkpointer's queue add about 3% (PostgreSQL 15 and 17). The constant part
+    covers the WAL buffers and the locks of several thousand connections.
+    """
+    return (shared_buffers * 104 // 100 + 256) // HUGE_PAGE_MIB if shared_buffers >= _HUGE_PAGES_THRESHOLD else 0
+
+
+def compute_pgbackrest_processes(cpus: int, *, is_restore: bool) -> int:
+    """Return pgBackRest's process-max. A restore has the host to itself, whereas backups and archiving compete with the clients."""
+    return _clamp(2, cpus, 32) if is_restore else _clamp(2, cpus // 4, 8)
 
 
 def compute_shared_buffers(memory: int) -> TunedParameter:
@@ -87,7 +122,7 @@ def compute_parameters(machine: HostResources, workload: str) -> dict[str, Tuned
             else {}
         ),
         **(_tune_for_ssd(vacuums) if machine.storage == "ssd" else {}),
-        **(_compute_wal_limits(machine.disk, profile) if machine.disk else {}),
+        **(_compute_wal_limits(machine, profile) if machine.disk else {}),
     }
 
 
@@ -101,14 +136,16 @@ def _tune_for_ssd(vacuums: int) -> dict[str, TunedParameter]:
     }
 
 
-def _compute_wal_limits(disk: int, profile: _WorkloadProfile) -> dict[str, TunedParameter]:
+def _compute_wal_limits(machine: HostResources, profile: _WorkloadProfile) -> dict[str, TunedParameter]:
     # Rounded down to a power of two, because file systems that share a pool report a size that varies.
-    size = 1 << (disk.bit_length() - 1)
+    size = 1 << (machine.disk.bit_length() - 1)
     return {
         "max_wal_size": _clamp_size_parameter(
             256, size // 16, profile.wal, f"1/16 of the WAL disk (rounded down to {size} MiB)"
         ),
-        "max_slot_wal_keep_size": _clamp_size_parameter(256, size // 4, 1 << 18, "1/4 of the WAL disk"),
+        "max_slot_wal_keep_size": _clamp_size_parameter(256, size // 4, 1 << 18, "1/4 of the WAL disk")
+        if machine.has_wal_disk
+        else _clamp_size_parameter(256, size // 16, 1 << 16, "1/16 of the disk, which also holds the tables"),
     }
 
 

@@ -19,6 +19,7 @@ host_sysctl_valkey:
   vm.overcommit_memory: 1
 host_sysctl_extra: {}
 host_transparent_hugepages: madvise
+host_reserve_huge_pages: true
 
 # The journal's maximum size in MiB. 0 leaves journald's configuration alone.
 host_journal_size: 0

@@ -66,6 +66,12 @@ argument_specs:
         choices: [always, madvise, never, unchanged]
         default: madvise
         description: Transparent huge pages mode. V(unchanged) keeps the host's current setting.
+      host_reserve_huge_pages:
+        type: bool
+        default: true
+        description: >-
+          Whether to reserve huge pages on a member with at least 8 GB of C(shared_buffers). This has no effect in a container, or if
+          the inventory sets a kernel parameter for huge pages.
       host_journal_size:
         type: int
         default: 0

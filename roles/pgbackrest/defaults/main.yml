@@ -5,7 +5,7 @@ pgbackrest_repositories: "{{ [{'name': 'main', 'type': 'host'}] if groups['backu
 
 # Backup settings.
 pgbackrest_backup_standby: prefer
-pgbackrest_process_max: 2
+pgbackrest_process_max: 0
 pgbackrest_compress_type: zst
 pgbackrest_compress_level: 3
 pgbackrest_start_fast: true

@@ -118,9 +118,11 @@ argument_specs:
         choices: [prefer, always, never]
         default: prefer
       pgbackrest_process_max:
-        description: Number of parallel processes for backup, archiving and restore.
+        description: >-
+          Number of parallel processes for backup, archiving and restore. With V(0), a restore uses one process per core (2 to 32),
+          and the other commands use one per four cores (2 to 8).
         type: int
-        default: 2
+        default: 0
       pgbackrest_compress_type:
         description: Compression algorithm for backups and WAL.
         type: str

@@ -5,12 +5,28 @@ from __future__ import annotations
 
 from typing import Any
 
+import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.monitoring.status import postgresql_checks
 
 
-def check_server(cluster, **options: Any) -> dict[str, str]:
+def list_findings(cluster, **options: Any) -> dict[str, str]:
     login = {"login_unix_socket": str(cluster.primary.directory), "login_port": cluster.primary.port}
     return {one.rule: one.found for one in postgresql_checks.check_local_server({"name": "node1", **login, **options})}
+
+
+def check_server(cluster, **options: Any) -> dict[str, str]:
+    """Leave out the finding that depends on this machine's disk."""
+    return {rule: found for rule, found in list_findings(cluster, **options).items() if rule != "wal_retention_space"}
+
+
+@pytest.mark.parametrize(("limit", "expected"), [("-1", "without limit"), ("500TB", "by 500"), ("1MB", "")])
+def test_slot_limit_is_compared_with_the_free_space(cluster, limit: str, expected: str) -> None:
+    cluster.primary.query(f"ALTER SYSTEM SET max_slot_wal_keep_size = '{limit}'")
+    cluster.primary.query("SELECT pg_reload_conf(), pg_sleep(0.2)")
+    found = list_findings(cluster).get("wal_retention_space", "")
+    cluster.primary.query("ALTER SYSTEM RESET max_slot_wal_keep_size")
+    cluster.primary.query("SELECT pg_reload_conf(), pg_sleep(0.2)")
+    assert expected in found if expected else not found
 
 
 def test_only_a_different_value_is_drift(cluster) -> None:

@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
+from ansible_collections.holdfast.persistence.plugins.module_utils.monitoring.status import postgresql_checks
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import tuning
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.facts import Filesystem, HostFacts
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model.tuning import HostResources
@@ -54,9 +55,9 @@ def test_larger_machine_never_gets_less(machine: HostResources, workload: str, p
 @pytest.mark.parametrize(
     ("machine", "workload", "expected"),
     [
-        (HostResources(2048, 2, 200, 10000), "oltp", [512, 4, 1, 512, 2048, 1.1]),
-        (HostResources(65536, 16, 200, 500000, "hdd"), "mixed", [16384, 163, 8, 16384, 65536, None]),
-        (HostResources(1 << 20, 128, 200, 1 << 23), "olap", [262144, 2048, 16, 65536, 262144, 1.1]),
+        (HostResources(2048, 2, 200, 10000), "oltp", [512, 4, 1, 512, 512, 1.1]),
+        (HostResources(65536, 16, 200, 500000, "hdd"), "mixed", [16384, 163, 8, 16384, 16384, None]),
+        (HostResources(1 << 20, 128, 200, 1 << 23, has_wal_disk=True), "olap", [262144, 2048, 16, 65536, 262144, 1.1]),
     ],
 )
 def test_examples(machine: HostResources, workload: str, expected: list[float | None]) -> None:
@@ -95,3 +96,56 @@ def test_wal_is_sized_for_its_own_disk_unless_the_inventory_decides() -> None:
     found = member(BARE, BARE, patroni_wal_dir="/wal", patroni_parameters={"max_wal_size": "3GB"})
     assert [found["all_parameters"][name] for name in ("max_wal_size", "max_slot_wal_keep_size")] == ["3GB", "4096MB"]
     assert found["tuning"]["reasons"]["max_wal_size"] == "set in the inventory"
+
+
+@given(st.integers(2048, 1 << 22), st.lists(st.integers(-20, 20), max_size=5))
+def test_kernel_updates_do_not_change_the_memory_size(measured: int, changes: list[int]) -> None:
+    first = tuning.select_memory_size(measured)
+    assert measured * 31 / 32 <= first <= measured
+    assert {tuning.select_memory_size(measured + change, first) for change in changes} <= {first}
+    assert tuning.select_memory_size(measured * 2, first) == tuning.select_memory_size(measured * 2)
+
+
+def test_member_is_tuned_again_only_if_its_memory_really_changes() -> None:
+    first = member(BARE)
+    later = replace(BARE, tuning=first["tuning"])
+    assert member(replace(later, memory_mib=65531))["all_parameters"] == first["all_parameters"]
+    assert member(replace(later, memory_mib=32768))["all_parameters"]["shared_buffers"] == "8192MB"
+
+
+def test_upgrade_from_release_0_3_keeps_the_unrounded_size() -> None:
+    assert member(replace(TUNED, memory_mib=64300))["all_parameters"]["shared_buffers"] == "16075MB"
+    assert member(replace(BARE, memory_mib=64300))["all_parameters"]["shared_buffers"] == "15872MB"
+
+
+@pytest.mark.parametrize(
+    ("facts", "variables", "pages"),
+    [
+        (BARE, {}, 8647),
+        (BARE, {"patroni_parameters": {"shared_buffers": "8GB"}}, 4387),
+        (replace(BARE, memory_mib=16384), {}, None),
+        (replace(BARE, container="lxc"), {}, None),
+        (BARE, {"patroni_parameters": {"huge_pages": False}}, None),
+        (BARE, {"host_sysctl_extra": {"vm.nr_hugepages": 20}}, None),
+        (BARE, {"host_reserve_huge_pages": False}, None),
+    ],
+)
+def test_huge_pages_are_reserved_only_at_boot(facts: HostFacts, variables: dict[str, Any], pages: int | None) -> None:
+    host, pool = plan(facts={"db1": facts}, **variables)["host"], "/sys/kernel/mm/hugepages/hugepages-2048kB"
+    assert host["boot_hugepages"].get(f"{pool}/nr_hugepages") == pages
+    assert host["hugepages"].get(f"{pool}/nr_overcommit_hugepages") == pages
+    assert f"{pool}/nr_hugepages" not in host["hugepages"]
+
+
+@pytest.mark.parametrize(
+    ("cpus", "given", "expected"), [(1, 0, [2, 2]), (16, 0, [4, 16]), (128, 0, [8, 32]), (16, 3, [3, 3])]
+)
+def test_pgbackrest_processes_follow_the_cores(cpus: int, given: int, expected: list[int]) -> None:
+    section = plan(facts={"db1": replace(BARE, cpus=cpus)}, pgbackrest_process_max=given)["pgbackrest"]
+    assert [section["process_max"], section["restore_process_max"]] == expected
+
+
+@pytest.mark.parametrize(("free", "slot_limit", "is_reported"), [(70, 64, False), (69, 64, True), (9999, -1, True)])
+def test_wal_limits_are_compared_with_the_free_space(free: int, slot_limit: int, is_reported: bool) -> None:
+    findings = postgresql_checks.check_wal_retention_space("db1", free, 16, slot_limit, 10)
+    assert bool(list(findings)) == is_reported

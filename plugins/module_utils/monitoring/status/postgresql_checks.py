@@ -3,13 +3,16 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
+import shutil
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
 from ... import reserved_users
 from ...errors import OperationError
+from ...formatting import format_size
 from ...health import Finding
 from ...postgresql import logical_slots
 from ...postgresql.admin_session import DATABASES, LOGIN_OPTIONS, connect_local
@@ -50,6 +53,10 @@ UNION ALL
 SELECT 1 FROM pg_collation WHERE CASE WHEN oid IN (
     SELECT unnest(indcollation::oid[]) FROM pg_index UNION SELECT unnest(partcollation::oid[]) FROM pg_partitioned_table)
   THEN collversion <> pg_collation_actual_version(oid) END"""
+# In bytes. A slot limit of -1 means that there is none.
+WAL_LIMITS = """
+SELECT current_setting('data_directory') || '/pg_wal', pg_size_bytes(current_setting('max_wal_size')),
+       pg_size_bytes(current_setting('max_slot_wal_keep_size')), (SELECT sum(size)::bigint FROM pg_ls_waldir())"""
 MAX_LISTED = 20
 TUNING_FILE = "/etc/holdfast/tuning.json"
 TUNED_PARAMETERS = """
@@ -64,6 +71,10 @@ def check_local_server(options: Mapping[str, Any]) -> list[Finding]:
     options = {**{name: option.get("default") for name, option in ARGUMENTS.items()}, **options}
     with connect_local(options) as connection:
         findings = list(check_setting_drift(options["name"], options["parameters"], connection.query(SETTINGS)))
+        ((directory, *sizes),) = connection.fetch_rows(WAL_LIMITS)
+        # The sandbox of holdfast-metrics hides a data directory in /home.
+        with contextlib.suppress(FileNotFoundError, PermissionError):
+            findings += check_wal_retention_space(options["name"], shutil.disk_usage(directory).free, *sizes)
         if connection.fetch_value("SELECT pg_is_in_recovery()"):
             return findings
         if options["slots"]:
@@ -133,6 +144,18 @@ def check_setting_drift(
                     "setting_drift", "warning", f"{member}, {name}", f"{value}, from {source}", str(expected), remedy
                 )
                 break
+
+
+def check_wal_retention_space(member: str, free: int, wal_limit: int, slot_limit: int, used: int) -> Iterator[Finding]:
+    """Yield a finding if a stalled slot would fill the WAL file system before it is invalidated. All sizes are in bytes.
+
+    Only a checkpoint invalidates a slot, so up to max_wal_size can accumulate beyond max_slot_wal_keep_size.
+    """
+    if slot_limit < 0 or wal_limit + slot_limit - used > free:
+        growth = "without limit" if slot_limit < 0 else f"by {format_size(wal_limit + slot_limit - used)}"
+        found = f"a stalled replication slot lets pg_wal grow {growth}"
+        remedy = "Expand the disk, or lower max_slot_wal_keep_size and max_wal_size in patroni_parameters."
+        yield Finding("wal_retention_space", "warning", member, found, f"{format_size(free)}, the free space", remedy)
 
 
 def _check_table_health(connection: Connection, where: str) -> Iterator[Finding]:

@@ -41,7 +41,9 @@ def run(context: Context) -> Procedure:
     if context.check_mode:
         return
     pgbackrest, sql = context.plan["pgbackrest"], context.options["clone_sql"]
-    clone = CloneOptions(source["cluster_name"], sql, pgbackrest["spool_dir"], pgbackrest["process_max"], source)
+    clone = CloneOptions(
+        source["cluster_name"], sql, pgbackrest["spool_dir"], pgbackrest["restore_process_max"], source
+    )
     work, recovery_point = yield from restore_cluster(context, context.options["restore_unfinished"], clone)
 
     context = yield Stage("finish")
