@@ -45,13 +45,17 @@ plugin_routing:
     event_store_export: *long
     event_store_import: *long
     patroni_cluster_info: *long
-    _pgbackrest_restore: *long
-    _postgresql_upgrade: *long
-    _postgresql_upgrade_rehearsal: *long
     valkey_backup: *long
     valkey_cluster: *long
+    valkey_replication_check: *long
     valkey_restore: *long
     valkey_slots: *long
+    # These also continue if the controller is lost.
+    _pgbackrest_restore: &background
+      action_plugin: holdfast.persistence._background
+    _postgresql_upgrade: *background
+    _postgresql_upgrade_copy: *background
+    _postgresql_upgrade_rehearsal: *background
     # All other modules use only the bytecode cache.
     _akka_azure_migrate: &short
       action_plugin: holdfast.persistence._run_module
@@ -85,7 +89,6 @@ plugin_routing:
     _postgresql_retire: *short
     _postgresql_collations: *short
     _postgresql_standalone: *short
-    _postgresql_upgrade_copy: *short
     _service_apply: *short
     valkey_cluster_info: *short
     _valkey_config: *short
@@ -94,6 +97,5 @@ plugin_routing:
     valkey_forget: *short
     _valkey_identity: *short
     valkey_meet: *short
-    valkey_replication_check: *short
     _valkey_sentinel: *short
     valkey_switchover: *short

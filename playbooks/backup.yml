@@ -51,8 +51,10 @@
     - name: Take the requested backups
       holdfast.persistence._backup_command:
         arguments: "{{ ['now', '--set', __backup_now_stamp.stdout, '--type', __options.backup_type, '--engines', __backup_now_engines | join(',')]
+          + ['--timeout', __options.backup_timeout]
           + (['--upload'] if __options.backup_upload and cluster_plan.backup.has_offsite else [])
           + (['--expire-protected'] if __options.confirm_expire == cluster_plan.name else []) }}"
+        identity: [now, "{{ __options.backup_type }}", "{{ __backup_now_engines | sort }}", "{{ __options.backup_upload }}", "{{ __options.confirm_expire }}"]
       register: __program_result
       when:
         - __backup_now_engines | length > 0
@@ -66,7 +68,7 @@
     - name: Summarize the backups
       ansible.builtin.debug:
         msg: >-
-          Backup set {{ __backup_now_stamp.stdout }} on {{ inventory_hostname }}:
+          Backup set {{ __program_result.output.set }} on {{ inventory_hostname }}:
           {{ __program_result.output.made.values() | rejectattr('skipped') | map(attribute='message') | join('; ') }}.
       when: __program_result.output is defined and not __program_result.output.skipped
 

@@ -27,9 +27,11 @@
               - run
               - drill-by-hand
               - --kind=drill
+              - "--timeout={{ __options.restore_drill_timeout }}"
               - --options
               - probes: "{{ cluster_plan.backup.drill_probes }}"
                 engines: "{{ __options.restore_drill_engines or omit }}"
+            identity: [drill, "{{ __options.restore_drill_engines }}", "{{ cluster_plan.backup.drill_probes }}"]
           register: __drill_result
       always:
         - name: Read the drill results

@@ -9,7 +9,7 @@
   tags: [patroni]
   module_defaults:
     holdfast.persistence._pgbackrest_restore:
-      settings: "{{ cluster_plan.patroni.restore_options | combine({'timeout': 10}) }}"
+      settings: "{{ cluster_plan.patroni.restore_options }}"
   tasks:
     - name: Inspect the data directories
       holdfast.persistence._pgbackrest_restore:

@@ -21,6 +21,10 @@ argument_specs:
         description: Whether to also upload the backup set to off-site storage.
         type: bool
         default: false
+      backup_timeout:
+        description: Number of seconds without progress after which the backup fails. Its total duration is not limited.
+        type: int
+        default: 7200
       confirm_expire:
         description: >-
           By default, two backups are protected from expiration: the last one taken before the cluster was recreated, and the last one without page

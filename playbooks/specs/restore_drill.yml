@@ -13,5 +13,9 @@ argument_specs:
         elements: str
         choices: [postgresql, valkey, events]
         default: []
+      restore_drill_timeout:
+        description: Number of seconds without progress after which the drill fails. Its total duration is not limited.
+        type: int
+        default: 7200
 needs: [[backup]]
 hosts: {uses: [first backup host], requires: [first backup host]}

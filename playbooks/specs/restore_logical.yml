@@ -64,7 +64,7 @@ argument_specs:
         type: int
         default: 2
       restore_timeout:
-        description: Maximum number of seconds to wait for recovery from a physical backup.
+        description: Number of seconds without progress after which the restore fails. Its total duration is not limited.
         type: int
         default: 3600
 needs: [[backup], [postgresql]]

@@ -72,7 +72,7 @@ argument_specs:
         type: bool
         default: false
       restore_timeout:
-        description: Maximum number of seconds to wait for recovery.
+        description: Number of seconds without progress after which the restore fails. Its total duration is not limited.
         type: int
         default: 3600
 needs: [[postgresql]]

@@ -20,6 +20,12 @@ options:
     type: list
     elements: raw
     required: true
+  identity:
+    description: >-
+      The values that define the work. If an interrupted run has started a command with the same identity, the task waits for that
+      command and returns its result.
+    type: list
+    elements: raw
   request:
     description: Data to pass to the command on standard input. Use C(no_log) if it contains a secret.
     type: dict

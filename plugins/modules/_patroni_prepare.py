@@ -54,6 +54,12 @@ options:
       - Use this only if a previous call returned C(bootstrap_interrupted=true).
     type: bool
     default: false
+  rebuild:
+    description:
+      - Clears the record of a missed restore. V(if_diverged) first reinitializes a member that is not following the leader.
+      - Use this only if a previous call returned C(missed_restore=true).
+    type: str
+    choices: [never, if_diverged]
   wal_path:
     description: The WAL directory, if it is outside the data directory.
     type: str
@@ -67,6 +73,7 @@ EXAMPLES = r"""
 # Private module.
 """
 
+import contextlib
 import hashlib
 import os
 import time
@@ -80,16 +87,26 @@ from ..module_utils.etcd.client import EtcdError
 from ..module_utils.etcd.keys import KeyEntry, Keyspace
 from ..module_utils.host.files.content import fsync_path, read_text
 from ..module_utils.host.files.privileges import run_as_directory_owner
+from ..module_utils.host.polling import wait_until
 from ..module_utils.host.tls.endpoints import TlsEndpoint
 from ..module_utils.host.tls.probe import is_serving_certificate
 from ..module_utils.patroni.agent import CONFIG_PATH, LEADER, connect_to_etcd_keyspace
+from ..module_utils.patroni.cluster import has_missed_timeline, parse_cluster
 from ..module_utils.patroni.connection import build_argument_spec, create_client
 from ..module_utils.patroni.datadir import DataDirectory, verify_cluster_identity
 from ..module_utils.patroni.rest import PatroniError, UntrustedCertificateError
+from ..module_utils.pgbackrest.restore_state import MISSED_RESTORE_PREFIX
 from ..module_utils.postgresql.admin_session import LOGIN_OPTIONS
 from ..module_utils.postgresql.settings_check import require_valid_parameters
 
+try:
+    from yaml import YAMLError
+except ImportError:
+    # Check mode has not installed Patroni, which brings PyYAML. There is no configuration to parse then.
+    YAMLError = ValueError  # type: ignore[assignment,misc]
+
 CONTROL_BYTES = 8
+REINITIALIZE_SECONDS = 120
 ENABLED = "/etc/systemd/system/multi-user.target.wants/patroni.service"
 
 
@@ -203,6 +220,43 @@ def undo_bootstrap(module: AnsibleModule) -> None:
         keys.delete("initialize")
 
 
+def has_missed_restore(params: dict) -> bool:
+    """Return whether a restore has recorded this member as absent."""
+    # This run may be the one that writes or repairs the configuration. It fails later if etcd stays unavailable.
+    with contextlib.suppress(EtcdError, OSError, LookupError, TypeError, YAMLError):
+        config = yaml_load(read_text(CONFIG_PATH))
+        return bool(connect_to_etcd_keyspace(config, params["timeout"]).get(MISSED_RESTORE_PREFIX + config["name"]))
+    return False
+
+
+def clear_missed_restore(module: AnsibleModule) -> bool:
+    """Start the member's copy if it needs one, then delete the record, and return whether there was one.
+
+    The record must not outlast the old data, or a later run would delete the new data too.
+    Raises OperationError, PatroniError, EtcdError.
+    """
+    params, config = module.params, yaml_load(read_text(CONFIG_PATH))
+    keys, key = connect_to_etcd_keyspace(config, params["timeout"]), MISSED_RESTORE_PREFIX + config["name"]
+    if not (is_recorded := bool(keys.get(key))) or module.check_mode:
+        return is_recorded
+    client = create_client(params)
+
+    def has_old_data() -> bool:
+        # The member is already copying if an earlier run was interrupted here.
+        is_copying = client.get_allowing_503().get("state") == "creating replica"
+        return not is_copying and has_missed_timeline(parse_cluster(client.get("/cluster")), config["name"])
+
+    if params["rebuild"] == "if_diverged" and has_old_data():
+        client.post("/reinitialize", {"force": True}, params["timeout"])
+        if not wait_until(lambda: not has_old_data(), REINITIALIZE_SECONDS, 0.2):
+            raise OperationError(
+                f"Patroni has not started to copy the data after {REINITIALIZE_SECONDS} s",
+                "Check journalctl -u patroni, then rerun site.yml",
+            )
+    keys.delete(key)
+    return True
+
+
 def compute_files_digest(paths: list[str]) -> str:
     """Return a combined digest of the files, skipping missing ones."""
     # This value is written to config.yml. Changing the algorithm would reload Patroni on every host during an upgrade.
@@ -221,6 +275,7 @@ def validate_data_directory(params: dict) -> dict[str, object]:
         "certificates": compute_files_digest([params["ca_cert"], params["client_cert"]]),
         "parent": parent if os.path.isdir(parent) else "",
         "bootstrap_interrupted": find_abandoned_bootstrap(params) is not None,
+        "missed_restore": has_missed_restore(params),
         "new_cluster": False,
         "has_data": True,
     }
@@ -253,6 +308,7 @@ def main() -> None:
             extension_prefixes={"type": "list", "elements": "str", "default": []},
             library_dir={"type": "path"},
             undo_bootstrap={"type": "bool", "default": False},
+            rebuild={"type": "str", "choices": ["never", "if_diverged"]},
             wal_path={"type": "str", "default": ""},
             **LOGIN_OPTIONS,
         ),
@@ -263,6 +319,8 @@ def main() -> None:
             if not module.check_mode:
                 undo_bootstrap(module)
             module.exit_json(changed=True)
+        if module.params["rebuild"]:
+            module.exit_json(changed=clear_missed_restore(module))
         result = validate_data_directory(module.params)
         module.exit_json(**result, is_server_running=require_valid_parameters(module.params))
     except (OperationError, PatroniError, EtcdError, OSError) as error:

@@ -18,7 +18,7 @@ author: The holdfast.persistence authors (@holdfast)
 description:
   - Implements the steps of C(restore_postgresql.yml). Use that playbook instead of this module.
   - Every step can be safely rerun after an interruption. If a step from an interrupted run is still active on the host, the module waits
-    for it.
+    for it or fails, depending on C(attaches) in O(settings).
 options:
   step:
     description:
@@ -33,12 +33,13 @@ options:
       - V(restore) moves the current data aside and restores the backup. V(set_aside) prepares a replica for reinitialization.
       - V(verify) replays WAL up to the recovery target on an isolated server, runs the probes and sets the passwords of O(users).
       - V(reset_dcs) removes the cluster from etcd. V(roll_back) moves the original data back into place.
+      - V(record_absent) marks the members in O(absent) to be rebuilt.
       - V(serve) records that all members are running. V(finish) completes the restore.
       - V(cleanup) deletes the data preserved by earlier restores.
     type: list
     elements: str
     choices: [inspect, preview, check_dcs, plan, guard, validate, begin, stop_patroni,
-              restore, verify, reset_dcs, roll_back, set_aside, serve, finish, cleanup]
+              restore, verify, reset_dcs, roll_back, record_absent, set_aside, serve, finish, cleanup]
     required: true
   settings:
     description: The fields of C(RestoreSettings), most of which are in C(cluster_plan.patroni.restore_options).
@@ -89,6 +90,7 @@ EXAMPLES = r"""
 """
 
 import json
+import math
 import os
 import time
 from dataclasses import asdict, replace
@@ -100,6 +102,8 @@ from ..module_utils.errors import OperationError
 from ..module_utils.host.files.content import read_text
 from ..module_utils.host.files.lock import try_lock
 from ..module_utils.host.files.privileges import run_as_user
+from ..module_utils.host.progress.progress_file import ProgressFile, list_running_operations
+from ..module_utils.host.progress.stall import fail_if_stalled
 from ..module_utils.pgbackrest import (
     archiver,
     catalog,
@@ -121,6 +125,7 @@ from ..module_utils.pgbackrest.restore_host import (
 )
 from ..module_utils.pgbackrest.restore_state import RestoreState, parse_member_facts
 
+LOCK_SECONDS = 10
 READ_ONLY_STEPS = ("inspect", "preview", "check_dcs", "plan", "guard", "validate")
 # These steps advance the restore's phase in the state file.
 RECORDED_STEPS = ("begin", "restore", "verify", "reset_dcs", "roll_back", "set_aside", "serve", "finish")
@@ -283,16 +288,28 @@ def require_safe_patroni_start(module: AnsibleModule, local: LocalRestoreHost) -
     return {"changed": reset}
 
 
+def lock_state_directory(settings: RestoreSettings) -> None:
+    """Acquire the host's restore lock, which the kernel releases when this process ends. Raises OperationError, OSError."""
+    if not os.path.isdir(settings.state_dir) or try_lock(descriptor := os.open(settings.state_dir, os.O_RDONLY), 0):
+        return
+    with ProgressFile("Waiting for the restore that an earlier run started. To stop it, run cancel.yml"):
+        # That step has its own timeout.
+        is_locked = try_lock(descriptor, math.inf if settings.attaches else LOCK_SECONDS)
+    if not is_locked:
+        progress = "".join(f". {work.summary_line}" for work in list_running_operations())
+        raise OperationError(
+            f"A restore from an earlier run is still in progress{progress}",
+            "To wait for it, rerun the playbook that started it. To stop it, run cancel.yml",
+        )
+
+
 def run_steps(module: AnsibleModule, local: LocalRestoreHost) -> dict[str, Any]:
     """Run the steps and return the module's result. Raises OperationError, OSError."""
-    params, settings = module.params, local.settings
-    # The kernel releases the lock when this process ends.
-    if os.path.isdir(settings.state_dir) and not try_lock(os.open(settings.state_dir, os.O_RDONLY), settings.timeout):
-        raise OperationError(
-            f"Another restore step is still running after {settings.timeout} s",
-            f"Identify the process with `fuser -v {settings.state_dir}`",
-        )
-    results = [run_step(module, local, step) for step in params["step"]]
+    settings = local.settings
+    lock_state_directory(settings)
+    remedy = "Check the disks and the repository, or increase restore_timeout. Then rerun the playbook"
+    with fail_if_stalled(settings.timeout, "The restore", remedy, [settings.data_dir]):
+        results = [run_step(module, local, step) for step in module.params["step"]]
     return {**results[-1], "changed": any(result.get("changed") for result in results)}
 
 
@@ -314,19 +331,25 @@ def run_step(module: AnsibleModule, local: LocalRestoreHost, step: str) -> dict[
         local.require_directories_and_disk_space(replace(state, locations={}))
     elif step == "cleanup":
         result = delete_preserved_data(local, check_mode=module.check_mode)
-    elif module.check_mode:
-        result = {"changed": True}
-    elif step == "stop_patroni":
-        # If the backup is restored next, Patroni can finish exiting meanwhile.
-        stop_patroni(local.server, wait="verify" not in params["step"])
-        result = {"changed": True}
     else:
-        if step == "verify" and "stop_patroni" in params["step"]:
-            wait_for_patroni_exit()
-        result = {"changed": run_step_and_record_phase(step, local, state)}
+        result = {"changed": module.check_mode or apply_step(params, local, state, step)}
     if step == "serve" and state.host == local.settings.name:
         result["recovery_point"] = read_text(local.settings.recovery_point_file)
     return result
+
+
+def apply_step(params: dict[str, Any], local: LocalRestoreHost, state: RestoreState, step: str) -> bool:
+    """Run a step that modifies the cluster, and return whether anything changed. Raises OperationError, OSError."""
+    if step == "record_absent":
+        local.record_absent_members(params["absent"])
+    elif step == "stop_patroni":
+        # If the backup is restored next, Patroni can finish exiting meanwhile.
+        stop_patroni(local.server, wait="verify" not in params["step"])
+    else:
+        if step == "verify" and "stop_patroni" in params["step"]:
+            wait_for_patroni_exit()
+        return run_step_and_record_phase(step, local, state)
+    return True
 
 
 def delete_preserved_data(local: LocalRestoreHost, *, check_mode: bool) -> dict[str, Any]:
@@ -339,7 +362,7 @@ def delete_preserved_data(local: LocalRestoreHost, *, check_mode: bool) -> dict[
 
 def main() -> None:
     """Run the module."""
-    steps = [*READ_ONLY_STEPS, *RECORDED_STEPS, "stop_patroni", "cleanup"]
+    steps = [*READ_ONLY_STEPS, *RECORDED_STEPS, "stop_patroni", "record_absent", "cleanup"]
     user = {"name": {"type": "str", "required": True}, "password": {"type": "str", "required": True, "no_log": True}}
     module = AnsibleModule(
         argument_spec={

@@ -55,13 +55,14 @@ from ..module_utils.backup.scheduling import context as contexts
 from ..module_utils.backup.scheduling.context import BackupContext
 from ..module_utils.backup.storage import clock, service_user, store, verification
 from ..module_utils.errors import OperationError
+from ..module_utils.host.progress.stall import fail_if_stalled
 from ..module_utils.pgbackrest.repository import find_newest_backup
 from ..module_utils.postgresql_upgrade.rehearsal import RehearsalResult, rehearse_upgrade
 from ..module_utils.postgresql_upgrade.server import PostgresServer
+from ..module_utils.postgresql_upgrade.step_runner import STALL_REMEDY, STALL_SECONDS
 
 # Distinct from the port used by restore drills.
 PORT = 5435
-RECOVERY_SECONDS = 86400
 
 
 def inspect_last_rehearsal(version: int) -> dict[str, Any]:
@@ -90,9 +91,10 @@ def record_rehearsal_result(
 def restore_and_upgrade(context: BackupContext, arguments: list[str], params: dict[str, Any]) -> RehearsalResult:
     """Restore a backup with the given pgBackRest arguments and upgrade it. Raises OperationError, OSError."""
     parent = os.path.join(context.backup_dir, service_user.SERVERS_DIRECTORY)
-    with temporary_instance.restore_instance(
-        context, arguments, parent=parent, port=PORT, timeout=RECOVERY_SECONDS
-    ) as found:
+    with (
+        fail_if_stalled(STALL_SECONDS, "The rehearsal", STALL_REMEDY, [parent]),
+        temporary_instance.restore_instance(context, arguments, parent=parent, port=PORT) as found,
+    ):
         where = (temporary_instance.USER, found.directory, found.port)
         version = int(found.client.fetch_value("SHOW server_version_num")) // 10000
         old = PostgresServer(

@@ -45,9 +45,9 @@ options:
         version_added: 0.4.0
   wait:
     description:
-      - Maximum number of seconds to wait for the expected state.
-      - If O(monitor_password) is set, the timeout is extended as long as the base backup of a member in O(expect.members) is making
-        progress.
+      - Number of seconds to wait for the expected state.
+      - The timeout starts over whenever a member in O(expect.members) reduces its lag. With O(unit), it also starts over as long as the
+        member on this host is being copied, is recovering or is shutting down, and its processes are working.
     type: float
     default: 0
   wake:
@@ -57,7 +57,7 @@ options:
     default: false
     version_added: 0.3.0
   monitor_user:
-    description: PostgreSQL user with the C(pg_monitor) role. The module connects to the leader as this user to track replica cloning.
+    description: PostgreSQL user with the C(pg_monitor) role. The module connects to the leader as this user to report RV(copies).
     type: str
     default: rewinder
   monitor_password:
@@ -69,7 +69,7 @@ options:
     version_added: 0.4.0
   unit:
     description:
-      - Name of Patroni's systemd unit on this host.
+      - Name of Patroni's systemd unit on this host, which must be the host of O(url).
       - On failure, the error includes the unit's latest journal entries and PostgreSQL's latest FATAL messages.
     type: str
 extends_documentation_fragment:
@@ -91,8 +91,6 @@ EXAMPLES = r"""
     ca_cert: /etc/ssl/holdfast/ca.crt
     client_cert: /etc/ssl/holdfast/postgresql.pem
     wait: 300
-    monitor_password: "{{ vault_monitor_password }}"
-    monitor_cert: /etc/ssl/holdfast/rewinder.pem
     expect:
       members: [node1]
     unit: patroni.service
@@ -164,6 +162,13 @@ copies:
   returned: success
   sample:
     - {member: node2, bytes: 3221225472, total: 12884901888}
+busy:
+  description: The other members that are copying or recovering, if the member at O(url) may only be waiting for them.
+  type: list
+  elements: str
+  returned: failure
+  sample: [node2]
+  version_added: 0.4.0
 unmet:
   description: One message for each unmet condition in O(expect).
   type: list
@@ -173,28 +178,32 @@ unmet:
 """
 
 import contextlib
-import functools
 import math
-from collections.abc import Callable
 
 from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils.errors import OperationError
-from ..module_utils.host.polling import Deadline
-from ..module_utils.host.progress.estimate import BYTES
+from ..module_utils.host.polling import ProgressDeadline
 from ..module_utils.host.progress.progress_file import ProgressFile
 from ..module_utils.host.systemd import journal
 from ..module_utils.patroni import ha_loop, preconditions
-from ..module_utils.patroni.cluster import ExpectedClusterState, PatroniCluster, list_unmet_expectations, parse_cluster
+from ..module_utils.patroni.cluster import (
+    ExpectedClusterState,
+    PatroniCluster,
+    list_other_busy_members,
+    list_unmet_expectations,
+    measure_catch_up,
+    parse_cluster,
+)
 from ..module_utils.patroni.connection import build_argument_spec, create_client
+from ..module_utils.patroni.member import PatroniMemberStatus, parse_member_status
+from ..module_utils.patroni.member_progress import monitor_local_member
 from ..module_utils.patroni.rest import PatroniClient, PatroniError, UntrustedCertificateError
-from ..module_utils.postgresql.cluster_info import MONITOR_OPTIONS, build_cluster_info, read_basebackup_progress
+from ..module_utils.postgresql.cluster_info import MONITOR_OPTIONS, build_cluster_info
 
 PAUSE_SECONDS = 0.5
 # Most waits end within a few seconds, so the pause starts at this length and grows with the time waited.
 FIRST_PAUSE_SECONDS = 0.1
-# Polling interval for base backup progress on the leader.
-PROGRESS_SECONDS = 5.0
 
 
 def check_cluster_expectations(
@@ -219,30 +228,34 @@ def check_cluster_expectations(
     return cluster, (*list_unmet_expectations(cluster, desired), *map(preconditions.describe_violation, violations))
 
 
+def query_own_status(client: PatroniClient) -> PatroniMemberStatus | None:
+    """Return the status of the member at the URL, or None if it does not respond. Raises OperationError."""
+    try:
+        return parse_member_status(client.get_allowing_503())
+    except PatroniError:
+        return None
+
+
 def wait_for_cluster(
-    client: PatroniClient,
-    desired: ExpectedClusterState | None,
-    wait: float,
-    copies: Callable[[PatroniCluster], dict[str, tuple[int, int]]],
-    wake: bool = False,
+    client: PatroniClient, desired: ExpectedClusterState | None, wait: float, unit: str | None, wake: bool = False
 ) -> tuple[PatroniCluster, tuple[str, ...]]:
-    """Poll check_cluster_expectations() until all expectations are met or `wait` seconds pass without base backup progress."""
-    deadline = Deadline(wait)
-    progress_read_at = woken = -math.inf
-    done = total = 0
-    with ProgressFile("Waiting for the cluster", unit=BYTES) as progress:
+    """Poll check_cluster_expectations() until all expectations are met or `wait` seconds pass without progress."""
+    deadline, woken, work = ProgressDeadline(wait), -math.inf, ""
+    monitor = monitor_local_member(wait, unit) if unit else None
+    with ProgressFile("Waiting for the cluster") as progress:
         while True:
             cluster, lines = check_cluster_expectations(client, desired)
-            now = deadline.elapsed
-            if not lines or deadline.is_expired:
+            if not (desired and lines):
                 return cluster, lines
-            if now - progress_read_at >= PROGRESS_SECONDS:
-                progress_read_at = now
-                awaited = [copied for name, copied in copies(cluster).items() if desired and name in desired.members]
-                sent = sum(copied for copied, _all in awaited)
-                if sent > done:
-                    done, total = sent, sum(size for _copied, size in awaited)
+            deadline.record(measure_catch_up(cluster, desired))
+            if monitor and (programs := monitor.list_working_programs()):
+                own = query_own_status(client)
+                if not (own and own.state == "running"):
                     deadline.restart()
+                    work = f"{', '.join(programs)} stopped making progress after {deadline.elapsed:.0f} s"
+            if deadline.is_expired:
+                return cluster, (*lines, work) if work else lines
+            now = deadline.elapsed
             pause = min(PAUSE_SECONDS, FIRST_PAUSE_SECONDS + now / 30)
             # Every second attempt, so that the member can finish its cycle in between.
             if wake and cluster.leader and now - woken >= 2 * pause:
@@ -250,7 +263,7 @@ def wait_for_cluster(
                 # This fails if the member has not loaded the configuration yet, in which case it wakes on its next cycle.
                 with contextlib.suppress(PatroniError):
                     ha_loop.trigger_ha_loops([client], ha_loop.build_noop_patch(client.get("/config")))
-            progress.publish(done, total, lines[0])
+            progress.publish(0, note=lines[0])
             deadline.wait_to_retry(pause)
 
 
@@ -289,11 +302,16 @@ def main() -> None:
     desired = ExpectedClusterState(**{**expect, "members": tuple(expect["members"])}) if expect else None
     try:
         client = create_client(module.params)
-        copies = functools.partial(read_basebackup_progress, params=module.params)
-        cluster, lines = wait_for_cluster(client, desired, module.params["wait"], copies, module.params["wake"])
+        cluster, lines = wait_for_cluster(
+            client, desired, module.params["wait"], module.params["unit"], module.params["wake"]
+        )
         if lines:
             message = "The cluster is not in the expected state: " + "; ".join(lines) + "."
-            module.fail_json(msg=message + read_journal_tail(module, module.params["unit"]), unmet=list(lines))
+            own = query_own_status(client) if cluster.members else None
+            busy = list_other_busy_members(cluster, own.name) if own else []
+            module.fail_json(
+                msg=message + read_journal_tail(module, module.params["unit"]), unmet=list(lines), busy=busy
+            )
         result = build_cluster_info(client, cluster, module.params)
     except (PatroniError, OperationError) as error:
         module.fail_json(msg=str(error), unmet=[])

@@ -39,7 +39,9 @@ options:
     type: dict
     default: {}
   wait:
-    description: Maximum number of seconds to wait for the operation. Increase this when reinitializing a large replica.
+    description: >-
+      Number of seconds to wait for the operation. On the member's own host, the timeout starts over as long as a copy, a shutdown or a
+      recovery is making progress.
     type: float
     default: 60
 extends_documentation_fragment:
@@ -103,7 +105,7 @@ from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils.errors import OperationError
 from ..module_utils.host.files.content import replace_file
-from ..module_utils.host.polling import poll
+from ..module_utils.host.polling import Deadline
 from ..module_utils.module_runner import run_module
 from ..module_utils.patroni.connection import build_argument_spec, create_client
 from ..module_utils.patroni.member import (
@@ -113,6 +115,7 @@ from ..module_utils.patroni.member import (
     parse_member_status,
     replace_tags,
 )
+from ..module_utils.patroni.member_progress import monitor_local_member
 from ..module_utils.patroni.rest import PatroniClient, PatroniError, UntrustedCertificateError
 
 POLL_SECONDS = 0.2
@@ -127,12 +130,14 @@ def wait_for_member(
     client: PatroniClient, accept: Callable[[PatroniMemberStatus], bool], seconds: float, wanted: str
 ) -> PatroniMemberStatus:
     """Poll until the member's state satisfies `accept`, and return it. Raises OperationError on timeout."""
-    for _attempt in poll(seconds, POLL_SECONDS):
-        found = ""
+    deadline, monitor = Deadline(seconds), monitor_local_member(seconds)
+    while True:
         try:
             member = fetch_member_status(client)
             if accept(member):
                 return member
+            if member.state != "running" and monitor.list_working_programs():
+                deadline.restart()
             found = f"{member.name} is in state '{member.state}' with role {member.role}" + (
                 f" and replication state '{member.replication_state}'" if member.replication_state else ""
             )
@@ -140,9 +145,10 @@ def wait_for_member(
             raise
         except PatroniError as error:
             found = str(error)
-    raise OperationError(
-        f"Timed out after {seconds:g} s waiting for the member to be {wanted}: {found}. Check journalctl -u patroni on that host."
-    )
+        if not deadline.wait_to_retry(POLL_SECONDS):
+            raise OperationError(
+                f"Timed out after {seconds:g} s waiting for the member to be {wanted}: {found}. Check journalctl -u patroni on that host."
+            )
 
 
 def restart_or_reinitialize(
@@ -150,7 +156,12 @@ def restart_or_reinitialize(
 ) -> PatroniMemberStatus:
     """Restart PostgreSQL or rebuild a replica, and wait for the new postmaster. Raises OperationError and PatroniError."""
     path, body = ("/restart", {}) if params["state"] == "restarted" else ("/reinitialize", {"force": True})
-    client.post(path, body, params["wait"])
+    try:
+        client.post(path, body, params["wait"])
+    except PatroniError as error:
+        # Patroni responds only after the restart, and continues with it if the client has gone.
+        if not isinstance(error.network_error, TimeoutError):
+            raise
     return wait_for_member(
         client, lambda member: member.is_healthy and member.started != before.started, params["wait"], params["state"]
     )

@@ -50,6 +50,19 @@ options:
     description: Maximum number of seconds that a replication link can be idle.
     type: int
     default: 30
+  wait:
+    description:
+      - Number of seconds to wait until no finding belongs to O(wait_for) or reaches O(fail_on).
+      - The timeout starts over as long as a server is saving, receiving or loading the data for a replica or for its own start.
+    type: float
+    default: 0
+    version_added: 0.4.0
+  wait_for:
+    description: Names of the rules that must be met. The module fails if they are not met within O(wait).
+    type: list
+    elements: str
+    default: []
+    version_added: 0.4.0
 extends_documentation_fragment:
   - holdfast.persistence.valkey
   - holdfast.persistence.valkey.sentinel
@@ -132,18 +145,53 @@ from typing import Any
 from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils import health
+from ..module_utils.errors import OperationError
+from ..module_utils.host.polling import ProgressDeadline
+from ..module_utils.host.progress.progress_file import ProgressFile
+from ..module_utils.valkey.connection import ClientPool, ValkeyError, parse_connection_options
 from ..module_utils.valkey.module_runner import run_valkey_module
+from ..module_utils.valkey.node_options import parse_declared_node
 from ..module_utils.valkey.replication_check import ARGUMENTS, check_from_module_params
+from ..module_utils.valkey.sync_progress import read_sync_progress
+
+PAUSE_SECONDS = 0.5
+
+
+def list_blocking_findings(findings: list[health.Finding], params: dict[str, Any]) -> list[health.Finding]:
+    """Return the findings that make the module fail."""
+    severe = health.filter_by_severity(findings, params["fail_on"])
+    return [finding for finding in findings if finding in severe or finding.rule in params["wait_for"]]
+
+
+def wait_for_findings(params: dict[str, Any]) -> list[health.Finding]:
+    """Return the findings once none is blocking or the wait has stalled. Raises the last OperationError or ValkeyError."""
+    deadline = ProgressDeadline(params["wait"])
+    with ProgressFile("Waiting for Valkey") as progress:
+        while True:
+            try:
+                findings = check_from_module_params(params)
+                if not (blocking := list_blocking_findings(findings, params)) or deadline.is_expired:
+                    return findings
+                progress.publish(0, note=f"{blocking[0].where}: {blocking[0].found}")
+            except (OperationError, ValkeyError):
+                # Servers that are starting reject most commands.
+                if deadline.is_expired:
+                    raise
+            with ClientPool(parse_connection_options(params)) as clients:
+                deadline.record(
+                    read_sync_progress(clients, (parse_declared_node(one).endpoint for one in params["nodes"]))
+                )
+            deadline.wait_to_retry(PAUSE_SECONDS)
 
 
 def run(module: AnsibleModule) -> dict[str, Any]:
-    """Return the findings, or fail if one reaches fail_on. Raises OperationError, ValkeyError."""
-    findings = check_from_module_params(module.params)
+    """Return the findings, or fail if one reaches fail_on or belongs to wait_for. Raises OperationError, ValkeyError."""
+    findings = wait_for_findings(module.params)
     result = {
         "findings": [health.finding_to_dict(finding) for finding in findings],
         "worst": health.find_highest_severity(findings),
     }
-    bad = health.filter_by_severity(findings, module.params["fail_on"])
+    bad = list_blocking_findings(findings, module.params)
     if bad:
         more = f" (and {len(bad) - 1} more)" if len(bad) > 1 else ""
         module.fail_json(msg=f"{bad[0]}{more}", **result)
@@ -155,6 +203,8 @@ def main() -> None:
     argument_spec = {
         **ARGUMENTS,
         "fail_on": {"type": "str", "choices": list(health.FAIL_ON), "default": "critical"},
+        "wait": {"type": "float", "default": 0},
+        "wait_for": {"type": "list", "elements": "str", "default": []},
     }
     run_valkey_module(run, argument_spec)
 

@@ -207,7 +207,7 @@ def test_module_restarts_reloads_and_reinitializes(lab: Lab, replica: Member, tm
 
 
 def test_progress_of_a_base_backup_is_reported(lab: Lab) -> None:
-    """The query needs the rewinder user's own certificate. site.yml uses the same login to extend its timeout."""
+    """The query needs the rewinder user's own certificate."""
     host, data = lab.hosts[min(set(lab.hosts) - {lab.leader()})], "/var/lib/postgresql/*/lab"
     host.check_output("chmod -x /usr/local/lib/holdfast/pgbackrest-replica")
     host.check_output(f"systemctl stop patroni && rm -r {data} && systemctl start patroni")

@@ -90,10 +90,11 @@ def test_update_and_reboot_touch_only_the_hosts_that_need_it(lab: Lab) -> None:
     wait_until_healthy(lab)
 
 
-@pytest.mark.e2e("defragment_etcd", "reconnect_pools", seconds=20)
+@pytest.mark.e2e("cancel", "defragment_etcd", "reconnect_pools", seconds=25)
 @pytest.mark.nondestructive
 def test_etcd_and_pool_maintenance_restarts_nothing(lab: Lab) -> None:
     processes = read_start_markers(lab)
+    assert lab.play("cancel").changes == {}
     lab.play("defragment_etcd")
     with lab.connect() as connection:
         connection.execute("SELECT 1")

@@ -193,8 +193,10 @@ def test_restore_to_a_name_while_a_host_is_down(lab: Lab) -> None:
     assert lab.sql("SELECT name FROM marks", "orderdb") == "before"
     subprocess.run(["docker", "start", f"{lab.name}-{dead}"], check=True)
     wait_until_booted(lab)
-    lab.play("site", "--tags", "patroni")
+    # The record is in etcd, so a run on this host alone finds it.
+    lab.play("site", "--tags", "patroni", "--limit", dead)
     assert_rows(lab, "before")
+    assert lab.play("site", "--tags", "patroni").changes == {}
 
 
 @pytest.mark.snapshot(POSTGRESQL)

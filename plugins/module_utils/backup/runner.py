@@ -5,15 +5,19 @@ from __future__ import annotations
 
 import contextlib
 import json
+import math
 import os
 import signal
 import sys
+import time
 from collections.abc import Callable, Mapping
 from typing import Any
 
 from ..errors import OperationError
-from ..host.files.content import create_directories, replace_file
+from ..host.files.content import create_directories, read_text, replace_file
+from ..host.files.lock import try_lock
 from ..host.progress.progress_file import ProgressFile
+from ..host.progress.stall import fail_if_stalled
 from .reporting import collector
 from .scheduling import context as contexts
 from .scheduling import headroom
@@ -35,6 +39,8 @@ EXCLUSIVE_LOCKS = {
 STORE_LOCK = "store"
 # File read by the host's metrics collector, in addition to the *.json job results.
 FINDINGS = "findings"
+# A rerun receives the result of an interrupted run's command if that finished at most this many seconds ago.
+RESULT_SECONDS = 3600
 READS_STORE = frozenset({"drill", "upload"})
 WRITES_STORE = frozenset({"drill", "events", "logical", "valkey"})
 
@@ -91,6 +97,10 @@ def _run_job_with_locks(context: BackupContext, job: BackupJob, engines: Engines
             raise OperationError(
                 f"Job kind {job.kind} is not supported on this host. Supported kinds: {', '.join(sorted(known))}. Run site.yml"
             )
+        remedy = "Check the disks and the repository, or increase the job's timeout"
+        held.enter_context(
+            fail_if_stalled(job.timeout, f"Job {job.name}", remedy, [context.config.get("backup_dir", "")])
+        )
         return known[job.kind](context, job)
 
 
@@ -141,6 +151,28 @@ def build_on_demand_jobs(
         BackupJob(f"now-{name}", name, "daily", where=place if name == "pgbackrest" else "here", options=options)
         for name, options in wanted
     ]
+
+
+def run_or_attach(path: str, command: Callable[[], Any]) -> Any:
+    """Return the result of a command, or that of an identical one whose controller was lost. Raises OperationError, OSError.
+
+    path identifies the command and keeps its result, a dictionary. The controller deletes the file once it has received the result.
+    """
+    create_directories(os.path.dirname(path))
+    descriptor = os.open(f"{path}.lock", os.O_RDONLY | os.O_CREAT | os.O_NOFOLLOW | os.O_CLOEXEC, 0o600)
+    try:
+        with ProgressFile("Waiting for the job that an earlier run started. To stop it, run cancel.yml"):
+            # That job has its own timeout.
+            try_lock(descriptor, math.inf)
+        saved = json.loads(read_text(path) or "{}")
+        if saved and time.time() - saved["finished"] <= RESULT_SECONDS:
+            warning = f"This is the result of the job that an interrupted run started at {saved['start']}."
+            return {**saved["result"], "task_warnings": [f"{warning} To start a new job, run the playbook again."]}
+        start, result = clock.format_current_time(), command()
+        replace_file(path, json.dumps({"start": start, "finished": time.time(), "result": result}), mode=0o600)
+        return result
+    finally:
+        os.close(descriptor)
 
 
 def convert_signals_to_errors() -> None:

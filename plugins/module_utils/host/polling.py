@@ -4,10 +4,11 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Hashable, Iterator, Mapping
 from typing import TypeVar
 
 Result = TypeVar("Result")
+Key = TypeVar("Key", bound=Hashable)
 Error = TypeVar("Error", bound=Exception)
 
 
@@ -58,6 +59,21 @@ class Deadline:
             return False
         sleep(interval)
         return True
+
+
+class ProgressDeadline(Deadline):
+    """A timeout that starts over whenever a counter exceeds its earlier maximum. Work that fails and repeats does not extend it."""
+
+    def __init__(self, seconds: float) -> None:
+        super().__init__(seconds)
+        self._maximums: dict[Hashable, float] = {}
+
+    def record(self, counters: Mapping[Key, float]) -> None:
+        """Take note of the current values. The first value of a counter is only its baseline."""
+        for name, value in counters.items():
+            if value > self._maximums.setdefault(name, value):
+                self._maximums[name] = value
+                self.restart()
 
 
 def sleep(seconds: float) -> None:

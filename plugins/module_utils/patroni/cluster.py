@@ -22,6 +22,8 @@ SYNCHRONOUS_ROLES = frozenset({"sync_standby", "quorum_standby"})
 # Healthy states. Patroni 3.0 reports a streaming replica as `running`.
 LEADER_STATES = frozenset({"running"})
 REPLICA_STATES = frozenset({"streaming", "running", "in archive recovery"})
+# These last as long as the amount of data requires. Patroni reports `crashed` while it runs crash recovery in single-user mode.
+BUSY_STATES = frozenset({"creating replica", "starting", "restarting", "stopping", "crashed"})
 
 
 def build_bad_response_error(path: str, found: object) -> OperationError:
@@ -219,6 +221,30 @@ def list_unmet_expectations(cluster: PatroniCluster, desired: ExpectedClusterSta
         names = ", ".join(member.name for member in synchronous) or "none"
         lines.append(f"synchronous standbys: {names} (expected at least {desired.minimum_synchronous})")
     return tuple(lines)
+
+
+def has_missed_timeline(cluster: PatroniCluster, name: str) -> bool:
+    """Return whether a member is neither the leader nor replicating on the leader's timeline."""
+    member = cluster.find_member(name)
+    return not (member and (member.is_leader or (member.is_healthy and member.timeline == cluster.timeline)))
+
+
+def measure_catch_up(cluster: PatroniCluster, desired: ExpectedClusterState) -> dict[str, int]:
+    """Return a number that grows as it catches up, for each expected member that is not ready and reports its lag."""
+    lags = {member.name: member.lag for member in cluster.members if member.name in desired.members}
+    return {
+        name: -lag
+        for name, lag in lags.items()
+        if lag is not None and _list_member_problems(cluster, name, desired.maximum_lag)
+    }
+
+
+def list_other_busy_members(cluster: PatroniCluster, own: str) -> list[str]:
+    """Return the members that are copying or recovering while the member `own` is either healthy or waiting for a leader."""
+    member, leader = cluster.find_member(own), cluster.leader
+    if leader and (leader.is_healthy or leader is member) and not (member and member.is_healthy):
+        return []
+    return [other.name for other in cluster.members if other.name != own and other.state in BUSY_STATES]
 
 
 def _list_member_problems(cluster: PatroniCluster, name: str, maximum_lag: int | None) -> list[str]:

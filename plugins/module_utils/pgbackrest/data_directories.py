@@ -15,7 +15,7 @@ import os
 import pwd
 import shutil
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 
 from ..errors import OperationError
 from ..host.files import mounts
@@ -105,15 +105,16 @@ class DataDirectories:
             self._create_owned_directory(path + self._suffix + _PARTIAL)
             os.rename(path + self._suffix + _PARTIAL, path)
 
-    def move_originals_aside(self, declared: tuple[str, ...]) -> None:
-        """Preserve the contents of every location, unless that has already been done, and leave it empty."""
+    def move_originals_aside(self, declared: tuple[str, ...], reused: Collection[str] = ()) -> None:
+        """Preserve the contents of every location, unless that has already been done, and leave it empty unless it is in `reused`."""
         for path in self._locations:
             kept = path + self._suffix
             if not os.path.exists(kept):
                 self.create_directory(path, declared=path in declared)
                 self._move_directory_aside(path, kept)
             self.create_directory(path, declared=path in declared)
-            self.delete_contents(path)
+            if path not in reused:
+                self.delete_contents(path)
         # A server started on the preserved copy must not access the restored WAL and tablespaces.
         self._retarget_symlinks(self._data + self._suffix, self._suffix)
 

@@ -26,6 +26,7 @@ _FIRST_XID = 3
 _LONGEST_NAME = 63
 _LABEL = re.compile(r"^\d{8}-\d{6}F(_\d{8}-\d{6}[DI])?$")
 _RESTORED_SEGMENT = re.compile(r'restored log file "([0-9A-F]{24})" from archive')
+_RESTORE_COMMAND = re.compile(r"^restore_command = '(.*)'$", re.MULTILINE)
 # Repositories record times in whole seconds.
 _RESOLUTION = 1
 # A clean shutdown writes its checkpoint to the first page of a segment that it does not archive.
@@ -416,6 +417,15 @@ def compute_recovery_window(catalog: BackupCatalog, system_identifier: int, time
     reaching = [(backup, route) for backup, route in found if route.end >= end]
     start = min(backup.stop for backup, _route in reaching) + _RESOLUTION
     return RecoveryWindow(start, max(start, *(route.time for _backup, route in reaching)))
+
+
+def add_fetch_retries(configuration: str) -> str:
+    """Return the postgresql.auto.conf that pgBackRest has written, with a restore_command that tries three times.
+
+    PostgreSQL takes any failure for the end of the archive. pgBackRest exits with 1 only if the file is not in the archive.
+    """
+    loop = r"for pause in 1 4 0; do \1; status=$?; [ $status -le 1 ] && break; sleep $pause; done; exit $status"
+    return _RESTORE_COMMAND.sub(f"restore_command = '{loop}'", configuration)
 
 
 def parse_replay_position(log: str) -> int:

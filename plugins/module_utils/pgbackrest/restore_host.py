@@ -26,7 +26,8 @@ from ..host.process import run_to_completion
 from ..host.progress.estimate import BYTES, PGBACKREST_PROGRESS_OPTION
 from ..host.progress.output_tracker import run_with_progress
 from ..host.progress.progress_file import ProgressFile
-from ..postgresql import scram, unprivileged, wal_directory
+from ..host.progress.stall import UNLIMITED_PG_CTL_WAIT, StalledError
+from ..postgresql import postmaster, scram, unprivileged, wal_directory
 from ..postgresql.client import SOCKET_DIR, SqlClient
 from ..postgresql.sql import quote_identifier, quote_literal
 from ..reserved_users import LIMITED
@@ -102,8 +103,9 @@ class RestoreSettings:
     """Paths and options of the host with this inventory name.
 
     repositories is their number. A primary that uses one and is not at one of `addresses` is an error; None allows it in a preview.
-    timeout limits recovery and the wait for an earlier step, in seconds. probes have a database and a query. passwords maps roles to
-    their current passwords, and locked_users must not be able to log in.
+    timeout is the number of seconds that a step may go without progress. With attaches, a step waits for one from an earlier run
+    instead of failing. probes have a database and a query. passwords maps roles to their current passwords, and locked_users must not be
+    able to log in.
     """
 
     name: str
@@ -119,6 +121,7 @@ class RestoreSettings:
     state_dir: str = "/var/lib/holdfast/restore"
     promotable: bool = True
     timeout: int = 3600
+    attaches: bool = False
     probes: Sequence[Mapping[str, str]] = ()
     passwords: Mapping[str, str] = field(default_factory=dict, repr=False)
     locked_users: Sequence[str] = ()
@@ -186,11 +189,6 @@ class LocalPostgresServer:
             environment=environment,
         )
 
-    def read_postmaster_status(self) -> str:
-        """Return the status in postmaster.pid (line 8; see PostgreSQL's pidfile.h), or an empty string if there is none."""
-        with run_as_user(USER):
-            return "".join(read_text(f"{self.settings.data_dir}/postmaster.pid").splitlines()[7:8]).strip()
-
     def is_running(self) -> bool:
         """Return whether a postmaster is running in the data directory."""
         if not os.path.exists(f"{self.settings.data_dir}/postmaster.pid"):
@@ -205,7 +203,9 @@ class LocalPostgresServer:
         """Stop the server if it is running. Raises OperationError."""
         try:
             if self.is_running():
-                self.run_pg_ctl("--mode=fast", f"--timeout={self.settings.timeout}", "stop")
+                self.run_pg_ctl("--mode=fast", UNLIMITED_PG_CTL_WAIT, "stop")
+        except StalledError:
+            raise
         except OperationError:
             # A server that was already shutting down can exit between the two commands.
             if self.is_running():
@@ -259,7 +259,11 @@ def stop_patroni(server: LocalPostgresServer, *, wait: bool) -> None:
     if (
         running
         and not wait
-        and wait_until(lambda: not server.read_postmaster_status(), QUICK_SHUTDOWN_SECONDS, POLL_SECONDS)
+        and wait_until(
+            lambda: not postmaster.read_postmaster_status(server.settings.data_dir),
+            QUICK_SHUTDOWN_SECONDS,
+            POLL_SECONDS,
+        )
     ):
         return
     wait_for_patroni_exit()
@@ -309,7 +313,7 @@ class IsolatedRecovery:
             if self._settings.clone:
                 # SQL can read the environment of the server, which has the source's repository credentials.
                 self._server.stop()
-                self._start_server(self._settings.timeout)
+                self._start_server()
             _reset_restored_passwords(self._server, self._settings, state.plan.get("retired_roles", ()))
             if self._settings.clone:
                 _detach_clone_from_source(self._server, self._settings.clone)
@@ -338,9 +342,9 @@ class IsolatedRecovery:
                 replace_file(path, "", mode=0o600)
         # pg_ctl returns once recovery has begun. If the server exits first, _wait_for_promotion reports its log.
         with contextlib.suppress(OperationError):
-            self._start_server(5, environment)
+            self._start_server("--timeout=5", environment)
 
-    def _start_server(self, seconds: int, environment: Mapping[str, str] | None = None) -> None:
+    def _start_server(self, wait: str = UNLIMITED_PG_CTL_WAIT, environment: Mapping[str, str] | None = None) -> None:
         parameters = {
             **_ISOLATED,
             **(clone.PARAMETERS if self._settings.clone else {}),
@@ -351,25 +355,17 @@ class IsolatedRecovery:
             "ident_file": f"{self._directory}/pg_ident.conf",
         }
         options = shlex.join(f"--{name}={value}" for name, value in parameters.items())
-        self._server.run_pg_ctl(
-            f"--log={self._log}", f"--options={options}", f"--timeout={seconds}", "start", environment=environment
-        )
+        self._server.run_pg_ctl(f"--log={self._log}", f"--options={options}", wait, "start", environment=environment)
 
     def _wait_for_promotion(self, state: RestoreState) -> None:
         start, end = state.plan["start"], state.plan["end"]
-        deadline = Deadline(self._settings.timeout)
         with ProgressFile("Replaying WAL", unit=BYTES, total=max(0, end - start)) as note:
-            # Without hot standby, the server is ready only after its promotion.
-            while self._server.read_postmaster_status() != "ready":
-                if not self._server.is_running():
-                    raise OperationError(*recovery.explain_recovery_failure(self._read_log(8192), self._log))
-                if deadline.is_expired:
-                    raise OperationError(
-                        f"Recovery did not finish within restore_timeout ({self._settings.timeout} s)",
-                        "Rerun the playbook with a longer timeout, or revert with restore_action=rollback",
-                    )
-                note.publish(max(0, recovery.parse_replay_position(self._read_log(8192)) - start))
-                deadline.wait_to_retry(2 * POLL_SECONDS)
+            for _attempt in postmaster.poll_recovery(self._data):
+                # Other messages can push the last segment out of this part of the log.
+                if position := recovery.parse_replay_position(self._read_log(2048)):
+                    note.publish(max(0, position - start))
+        if not self._server.is_running():
+            raise OperationError(*recovery.explain_recovery_failure(self._read_log(8192), self._log))
         # PostgreSQL treats a failed restore_command as the end of the archive.
         if state.request["type"] == "latest" and (reached := recovery.parse_replay_position(self._read_log())) < end:
             raise IncompleteRecoveryError(
@@ -412,7 +408,7 @@ class IsolatedRecovery:
             replace_file(f"{self._data}/{clone.MARKER}", f"{options.source}\n", mode=0o600)
         run_as_postgres(f"{self._settings.bin_dir}/pg_resetwal", self._data)
         # pg_resetwal records wal_level=minimal, with which Patroni could not start the server as a standby.
-        self._start_server(self._settings.timeout)
+        self._start_server()
         with run_as_user(USER):
             replace_file(f"{self._data}/postgresql.auto.conf", "", mode=0o600)
             ready = f"{self._data}/pg_wal/archive_status/{timelines.format_history_file_name(timeline)}.ready"
@@ -483,8 +479,14 @@ def _detach_clone_from_source(server: LocalPostgresServer, options: CloneOptions
             unprivileged.analyze_tables(client, database)
 
 
+def _can_reuse_files(data_dir: str) -> bool:
+    """Return whether pgBackRest accepts a directory for a delta restore. It writes backup.manifest before any other file."""
+    return any(os.path.exists(f"{data_dir}/{name}") for name in ("PG_VERSION", "backup.manifest"))
+
+
 def _run_pgbackrest_restore(settings: RestoreSettings, state: RestoreState) -> None:
-    options = [PGBACKREST_PROGRESS_OPTION, *state.plan["arguments"], *(["--delta"] if state.delta else [])]
+    is_delta = _can_reuse_files(settings.data_dir)
+    options = [PGBACKREST_PROGRESS_OPTION, *state.plan["arguments"], *(["--delta"] if is_delta else [])]
     command = [*_AS_USER, "pgbackrest", f"--stanza={settings.source_stanza}", *options, "restore"]
     environment = {**os.environ, **settings.repository_environment}
     status, output = run_with_progress(
@@ -492,6 +494,9 @@ def _run_pgbackrest_restore(settings: RestoreSettings, state: RestoreState) -> N
     )
     if status:
         raise OperationError(f"pgBackRest could not restore {state.plan['backup']}: {output.strip()}")
+    path = f"{settings.data_dir}/postgresql.auto.conf"
+    with run_as_user(USER):
+        replace_file(path, recovery.add_fetch_retries(read_text(path)), mode=0o600)
 
 
 class LocalRestoreHost:
@@ -581,15 +586,19 @@ class LocalRestoreHost:
             # The previous clone's WAL segments can have the same names as those of the next.
             with run_as_user(USER), contextlib.suppress(FileNotFoundError):
                 shutil.rmtree(f"{self.settings.clone.spool_dir}/archive/{self.settings.stanza}")
-        if not state.delta:
+        # Once the original is safe, the directory holds an earlier attempt. pgBackRest keeps the files whose checksums match.
+        is_expendable = state.delta or os.path.exists(self._data + _format_pre_restore_suffix(state))
+        reused = []
+        if is_expendable and self.load_state().phase == RESTORING and _can_reuse_files(self._data):
+            reused = [self._data, *map(os.path.realpath, state.plan["tablespaces"])]
+        if state.delta:
+            for path in state.locations:
+                directories.create_directory(path, declared=path in self._declared)
+                if path not in reused:
+                    directories.delete_contents(path)
+        else:
             with ProgressFile("Moving the current data aside"):
-                directories.move_originals_aside(self._declared)
-            return
-        reusable = self.load_state().phase == RESTORING and os.path.exists(f"{self._data}/PG_VERSION")
-        for path, link in state.locations.items():
-            directories.create_directory(path, declared=path in self._declared)
-            if not reusable or link == "pg_wal" or path == self.settings.wal_dir:
-                directories.delete_contents(path)
+                directories.move_originals_aside(self._declared, reused)
         with run_as_user(USER), contextlib.suppress(FileNotFoundError):
             os.unlink(f"{self._data}/postmaster.pid")
 
@@ -617,6 +626,12 @@ class LocalRestoreHost:
             keys.delete_all()
             # Without this record, patroni-start-check would conclude that etcd lost its keys, and wait for the stopped members.
             keys.put("status", '{"optime":0}')
+
+    def record_absent_members(self, names: Sequence[str]) -> None:
+        """Record in the DCS that these members have missed the restore, so that site.yml rebuilds them."""
+        with _connect_dcs() as keys:
+            for name in names:
+                keys.put(restore_state.MISSED_RESTORE_PREFIX + name, self.load_state().id)
 
     def move_data_back(self, state: RestoreState) -> None:
         """Replace the restored data with the original data."""

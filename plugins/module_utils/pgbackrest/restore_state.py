@@ -21,6 +21,8 @@ SERVING = "serving"
 ROLLING_BACK, ROLLED_BACK, DONE = "rolling back", "rolled back", "done"
 # In these phases, the data directory does not hold the original data.
 REPLACED = (RESTORING, RESTORED, VERIFIED, ROLLING_BACK)
+# Below Patroni's keys in etcd. A replica that crashed can replay its old WAL beyond the recovery target before Patroni notices.
+MISSED_RESTORE_PREFIX = "missed-restore/"
 UNDO_REMEDY = "To undo a restore, recover to a point in time just before that restore started"
 
 

@@ -3,6 +3,8 @@
 
 from __future__ import annotations
 
+import contextlib
+import socket
 from collections.abc import Mapping
 from dataclasses import asdict
 from typing import Any
@@ -35,9 +37,9 @@ def build_cluster_info(client: PatroniClient, cluster: PatroniCluster, params: M
 
 def read_basebackup_progress(cluster: PatroniCluster, params: Mapping[str, Any]) -> dict[str, tuple[int, int]]:
     """Return (bytes copied, total bytes) for each member being cloned from the leader. Empty without monitoring credentials."""
-    copying_members = {member.host: member.name for member in cluster.members if not member.is_healthy}
+    unhealthy = [member for member in cluster.members if not member.is_healthy]
     leader = cluster.leader
-    if not params["monitor_password"] or not copying_members or leader is None:
+    if not params["monitor_password"] or not unhealthy or leader is None:
         return {}
     tls = build_tls_parameters({**params, "client_cert": params["monitor_cert"] or params["client_cert"]})
     client = SqlClient(leader.host, leader.port, params["monitor_user"], params["monitor_password"], tls)
@@ -45,6 +47,14 @@ def read_basebackup_progress(cluster: PatroniCluster, params: Mapping[str, Any])
         with client.connect() as connection:
             rows = connection.fetch_rows(PROGRESS_QUERY)
     except SqlError:
-        # Callers keep waiting, as they do before the base backup has started.
+        # The copies are only a detail of the status, and the server_reachable rule reports a failed login.
         return {}
+    copying_members = {address: member.name for member in unhealthy for address in _resolve_host(member.host)}
     return {copying_members[address]: (sent or 0, total) for address, sent, total in rows if address in copying_members}
+
+
+def _resolve_host(host: str) -> set[str]:
+    """Return the addresses of a host name or an address, or none if it cannot be resolved."""
+    with contextlib.suppress(OSError):
+        return {str(entry[4][0]) for entry in socket.getaddrinfo(host, None)}
+    return set()

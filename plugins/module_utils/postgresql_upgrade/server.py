@@ -14,9 +14,9 @@ from ..errors import OperationError
 from ..host.files.privileges import run_as_directory_owner
 from ..host.polling import wait_until
 from ..host.progress.command import run_program
+from ..host.progress.stall import UNLIMITED_PG_CTL_WAIT
 from ..postgresql.client import SqlClient
 
-STOP_SECONDS = 300
 POLL_SECONDS = 0.1
 # Port for isolated temporary servers.
 TEMPORARY_PORT = 50432
@@ -119,13 +119,22 @@ class PostgresServer:
         }
         options = format_server_options({**own, **settings})
         program = os.path.join(self.bin_dir, "pg_ctl")
-        return [program, f"--pgdata={self.data_dir}", f"--log={log}", "-o", options, "--wait", "start"]
+        return [
+            program,
+            f"--pgdata={self.data_dir}",
+            f"--log={log}",
+            "-o",
+            options,
+            "--wait",
+            UNLIMITED_PG_CTL_WAIT,
+            "start",
+        ]
 
     def stop(self) -> None:
         """Shut down the server cleanly if it is running. Raises OperationError."""
         if self.is_running():
-            command = ["--mode=fast", "--wait", f"--timeout={STOP_SECONDS}", "stop"]
-            self.run_as_server_user("pg_ctl", f"--pgdata={self.data_dir}", *command, seconds=STOP_SECONDS + 10)
+            command = ["--mode=fast", "--wait", UNLIMITED_PG_CTL_WAIT, "stop"]
+            self.run_as_server_user("pg_ctl", f"--pgdata={self.data_dir}", *command)
 
     def recover_and_stop(self, work: str) -> None:
         """Recover and cleanly shut down a data directory left behind by a killed process. Raises OperationError."""

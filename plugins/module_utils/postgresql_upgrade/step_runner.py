@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import contextlib
+import math
 import os
 from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import asdict
@@ -14,13 +15,16 @@ from ansible.module_utils.basic import AnsibleModule
 from ..errors import OperationError
 from ..etcd.client import EtcdError
 from ..host.files.lock import try_lock
+from ..host.progress.progress_file import ProgressFile
+from ..host.progress.stall import fail_if_stalled
 from ..patroni.rest import PatroniError
 from . import stages
 from .host import UpgradeHost, UpgradePaths, find_existing_parent
 from .server import PostgresServer
 
-# A step from an interrupted run keeps the lock until its command exits.
-LOCK_SECONDS = 60
+# The time without progress after which a step fails.
+STALL_SECONDS = 3600
+STALL_REMEDY = "Check the disks and the server's log, then rerun the playbook"
 # Each function receives the host and the module's options, and returns any additional result fields.
 Steps = Mapping[str, Callable[[UpgradeHost, Mapping[str, Any]], "Mapping[str, Any] | None"]]
 Planner = Callable[[PostgresServer, PostgresServer, Collection[str], int], Any]
@@ -65,7 +69,10 @@ def run_upgrade_step(module: AnsibleModule, steps: Steps) -> None:
                 host = _load_host(paths, params)
                 result = {"changed": name != "plan" and stages.is_step_pending(name, host.state)}
                 if name == "plan" or (result["changed"] and not module.check_mode):
-                    result.update(steps[name](host, params) or {})
+                    with fail_if_stalled(
+                        STALL_SECONDS, "The step", STALL_REMEDY, [host.old.data_dir, host.new.data_dir]
+                    ):
+                        result.update(steps[name](host, params) or {})
                 result["state"] = host.state
         module.exit_json(**result)
     except (OperationError, OSError, EtcdError, PatroniError) as error:
@@ -93,14 +100,13 @@ def _load_host(paths: UpgradePaths, params: Mapping[str, Any]) -> UpgradeHost:
 
 @contextlib.contextmanager
 def _lock_directory(directory: str) -> Iterator[None]:
-    """Lock the directory, waiting for any step from an interrupted run. Process exit releases the lock. Raises OperationError, OSError."""
+    """Lock the directory, waiting for any step from an interrupted run. Process exit releases the lock. Raises OSError."""
     descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
     try:
-        if not try_lock(descriptor, LOCK_SECONDS):
-            raise OperationError(
-                f"A step from an earlier run is still running after {LOCK_SECONDS} s",
-                f"Run `fuser -v {directory}` to identify the process",
-            )
+        if not try_lock(descriptor, 0):
+            with ProgressFile("Waiting for the step that an earlier run started. To stop it, run cancel.yml"):
+                # That step has its own timeout.
+                try_lock(descriptor, math.inf)
         yield
     finally:
         os.close(descriptor)

@@ -9,12 +9,14 @@ from functools import partial
 from typing import Any
 
 from ..errors import OperationError
-from ..host.polling import Deadline
+from ..host.polling import Deadline, ProgressDeadline
 from . import slot_ranges
 from .connection import ClientPool, Command, Endpoint, ReplyError
+from .sync_progress import read_sync_progress
 from .topology import TopologySummary, parse_cluster_nodes, parse_info, parse_topology_summary
 
 POLL_SECONDS = 0.03
+PROGRESS_SECONDS = 1.0
 TRANSIENT_ERRORS = ("LOADING", "MASTERDOWN", "BUSY")
 CLUSTER_INFO, CLUSTER_NODES, REPLICATION_INFO = ("CLUSTER", "INFO"), ("CLUSTER", "NODES"), ("INFO", "replication")
 
@@ -40,7 +42,8 @@ def build_timeout_error(seconds: float, disagreements: Sequence[ConvergenceProbl
 
 
 class ConvergenceWaiter:
-    """Convergence checks. wait_timeout is the maximum number of seconds to wait for each condition.
+    """Convergence checks. wait_timeout is the number of seconds to wait for each condition while no server is loading or
+    synchronizing data.
 
     The methods raise ValkeyError, and OperationError if they time out.
     """
@@ -51,14 +54,14 @@ class ConvergenceWaiter:
 
     def await_topology_agreement(self, endpoints: Sequence[Endpoint], replicas: Iterable[str] = ()) -> None:
         """Wait until the servers agree on membership, slot owners, roles and epochs, and the links of these replica IDs are up."""
-        self._poll_until_converged(lambda: self.find_unconverged_nodes(endpoints, set(replicas)), len(endpoints))
+        self._poll_until_converged(lambda: self.find_unconverged_nodes(endpoints, set(replicas)), endpoints)
 
     def await_clusterdown_cleared(self, endpoints: Sequence[Endpoint]) -> None:
         """Wait until the servers accept requests. After a restart or network partition, a server returns CLUSTERDOWN for up to 5 s.
 
         Source: clusterUpdateState of Valkey 8.1 (CLUSTER_WRITABLE_DELAY, CLUSTER_MAX_REJOIN_DELAY).
         """
-        self._poll_until_converged(lambda: self.find_clusterdown_nodes(endpoints), len(endpoints))
+        self._poll_until_converged(lambda: self.find_clusterdown_nodes(endpoints), endpoints)
 
     def await_cluster_ok(self, endpoints: Sequence[Endpoint]) -> None:
         """Wait for full membership and, if all slots are assigned, for cluster_state ok."""
@@ -109,7 +112,7 @@ class ConvergenceWaiter:
         return self._run_check(endpoints, CLUSTER_INFO, _check_cluster_state)
 
     def _await_check(self, endpoints: Sequence[Endpoint], command: Command, check: ReplyCheck) -> None:
-        self._poll_until_converged(lambda: self._run_check(endpoints, command, check), len(endpoints))
+        self._poll_until_converged(lambda: self._run_check(endpoints, command, check), endpoints)
 
     def _run_check(
         self, endpoints: Sequence[Endpoint], command: Command, check: ReplyCheck
@@ -120,10 +123,15 @@ class ConvergenceWaiter:
             for reason in ([reply.problem] if isinstance(reply, ReplyError) else check(reply))
         ]
 
-    def _poll_until_converged(self, find_problems: Callable[[], list[ConvergenceProblem]], servers: int) -> None:
-        deadline = Deadline(self.wait_timeout)
+    def _poll_until_converged(
+        self, find_problems: Callable[[], list[ConvergenceProblem]], endpoints: Sequence[Endpoint]
+    ) -> None:
+        deadline, next_sample = ProgressDeadline(self.wait_timeout), Deadline(PROGRESS_SECONDS)
         while problems := find_problems():
-            if not deadline.wait_to_retry(max(POLL_SECONDS, servers * 0.001)):
+            if next_sample.is_expired:
+                deadline.record(read_sync_progress(self.clients, endpoints))
+                next_sample.restart()
+            if not deadline.wait_to_retry(max(POLL_SECONDS, len(endpoints) * 0.001)):
                 raise build_timeout_error(deadline.elapsed, problems)
 
     def _query_servers(self, endpoints: Sequence[Endpoint], command: Command) -> dict[Endpoint, Any]:

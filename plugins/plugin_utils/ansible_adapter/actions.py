@@ -3,7 +3,9 @@
 
 from __future__ import annotations
 
+import contextlib
 import copy
+from collections.abc import Iterator
 from typing import Any
 
 from ansible.plugins.loader import action_loader, module_loader
@@ -12,6 +14,7 @@ from ansible.plugins.loader import action_loader, module_loader
 def copy_action(action: Any) -> Any:
     """Return a copy of an action with separate connection state, so that it can run a module concurrently."""
     clone = copy.copy(action)
+    vars(clone).pop("_compute_environment_string", None)
     clone._connection = copy.copy(action._connection)
     clone._connection._shell = copy.copy(action._connection._shell)
     clone._connection._shell.tmpdir = None
@@ -23,6 +26,18 @@ def override_task_module(action: Any, module: str, arguments: dict[str, Any]) ->
     """Make the `normal` action run another module, even in check mode. Retries and loops still see the original task."""
     action._task = copy.copy(action._task)
     action._task.action, action._task.args, action._task.check_mode = module, arguments, False
+
+
+@contextlib.contextmanager
+def prefix_module_command(action: Any, prefix: str) -> Iterator[None]:
+    """Put shell words in front of the interpreter that runs an action's module, with or without pipelining."""
+    compute = action._compute_environment_string
+    # ActionBase._execute_module builds the command from these assignments, the interpreter and the module's path.
+    action._compute_environment_string = lambda *arguments: f"{compute(*arguments)} {prefix}"
+    try:
+        yield
+    finally:
+        del action._compute_environment_string
 
 
 def hide_module_output(action: Any) -> None:

@@ -3,12 +3,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
-from dataclasses import replace
-
 from ..urls import format_uri_host
 from .framework import Context, StepHost, Task, Tasks, Values, step
-from .shared_steps import build_health_wait_task, build_pgbouncer_check_task, is_health_result_final
+from .shared_steps import build_health_wait_task, build_pgbouncer_check_task
 
 # The findings that stop a rolling operation.
 ETCD_BLOCKING_RULES = (
@@ -46,39 +43,33 @@ def build_reboot_task(host: StepHost, command: str, timeout: int) -> Task:
     return Task("ansible.builtin.reboot", arguments)
 
 
-def _build_findings_wait_task(module: str, arguments: Values, rules: Collection[str], seconds: int) -> Task:
+def build_etcd_wait_task(host: StepHost, seconds: int) -> Task:
+    """Return the task that waits until all etcd members are healthy."""
+
     def describe_findings(result: Values) -> str:
-        return "; ".join(one["found"] for one in result.get("findings", ()) if one["rule"] in rules)
+        return "; ".join(one["found"] for one in result.get("findings", ()) if one["rule"] in ETCD_BLOCKING_RULES)
 
     return Task(
-        module,
-        {**arguments, "fail_on": "none"},
-        until=lambda result: not result.get("failed") and all(one["rule"] not in rules for one in result["findings"]),
+        "etcd_cluster_info",
+        {**host.plan["etcd"]["connection"], "declared_members": host.plan["groups"]["etcd"], "fail_on": "none"},
+        until=lambda result: not result.get("failed") and not describe_findings(result),
         retries=seconds,
         describe_failure=describe_findings,
     )
 
 
-def build_etcd_wait_task(host: StepHost, seconds: int) -> Task:
-    """Return the task that waits until all etcd members are healthy."""
-    arguments = {**host.plan["etcd"]["connection"], "declared_members": host.plan["groups"]["etcd"]}
-    return _build_findings_wait_task("etcd_cluster_info", arguments, ETCD_BLOCKING_RULES, seconds)
-
-
 def build_valkey_wait_task(host: StepHost, seconds: int, *rules: str) -> Task:
     """Return the task that waits until Valkey is available, every replica is synchronized, and the given rules are met."""
     valkey = host.plan["valkey"]
-    arguments = {**valkey["connection"], "nodes": valkey["nodes"], "replicas": valkey["replicas"]}
-    return _build_findings_wait_task(
-        "valkey_replication_check", arguments, [*valkey["blocking_rules"], *rules], seconds
+    arguments = {**valkey["connection"], "nodes": valkey["nodes"], "replicas": valkey["replicas"], "fail_on": "none"}
+    return Task(
+        "valkey_replication_check", {**arguments, "wait": seconds, "wait_for": [*valkey["blocking_rules"], *rules]}
     )
 
 
 def build_patroni_wait_task(host: StepHost) -> Task:
     """Return the task that waits until all Patroni members are healthy, for as long as a member may take to start."""
-    retries = max(1, int(host.plan["patroni"]["start_timeout"]) // 10)
-    query = build_health_wait_task(host, 10, unit="patroni.service")
-    return replace(query, until=is_health_result_final, retries=retries, delay=0)
+    return build_health_wait_task(host, host.plan["patroni"]["start_timeout"], unit="patroni.service")
 
 
 def has_primary_route(result: Values) -> bool:

@@ -69,7 +69,6 @@ def wait_for_member(host: StepHost) -> Tasks:
     """Wait for the member to run as the leader or a replica."""
     arguments = {
         "wait": host.plan["patroni"]["start_timeout"],
-        **host.plan["patroni"]["monitor_login"],
         "expect": {"members": [host.name]},
         "unit": "patroni.service",
     }

@@ -12,6 +12,7 @@ import functools
 import json
 import os
 import sys
+from dataclasses import replace
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import runner
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.drills import (
@@ -63,7 +64,15 @@ def find_or_define_job(options: argparse.Namespace) -> BackupJob:
     """Return the named job, or an ad hoc job defined on the command line. Raises OperationError."""
     if options.kind:
         given = json.loads(options.options)
-        return jobs.parse_job({"name": options.name, "kind": options.kind, "calendar": "daily", "options": given})
+        return jobs.parse_job(
+            {
+                "name": options.name,
+                "kind": options.kind,
+                "calendar": "daily",
+                "options": given,
+                "timeout": options.timeout,
+            }
+        )
     entry = collector.read_declared_jobs().get(options.name)
     if entry is None:
         names = ", ".join(sorted(collector.read_declared_jobs())) or "none"
@@ -92,7 +101,9 @@ def create_backup_set(host: BackupContext, options: argparse.Namespace) -> objec
         engines, options.type, options.upload, runner.choose_on_demand_job_placement(host), options.expire_protected
     ):
         try:
-            made[job.kind] = serialize_job_result(runner.run_job(shared, job, ENGINES))
+            made[job.kind] = serialize_job_result(
+                runner.run_job(shared, replace(job, timeout=options.timeout), ENGINES)
+            )
         except OperationError as error:
             errors.append(f"{job.kind}: {error}".rstrip("."))
     if errors:
@@ -127,7 +138,9 @@ def prune_backups(host: BackupContext, options: argparse.Namespace) -> object:
     job = jobs.parse_job({"name": "prune-by-hand", "kind": "prune", "calendar": "daily", "options": {}})
     if options.dry_run:
         return runner.preview_prune(host, job)
-    return run_job(host, argparse.Namespace(name=job.name, kind="prune", options="{}", set="", force=True))
+    return run_job(
+        host, argparse.Namespace(name=job.name, kind="prune", options="{}", set="", force=True, timeout=None)
+    )
 
 
 def verify_backups(host: BackupContext, options: argparse.Namespace) -> object:
@@ -233,6 +246,9 @@ def build_parser() -> argparse.ArgumentParser:
     """Return the command-line parser."""
     parser = argparse.ArgumentParser(prog="holdfast-backup", description=__doc__)
     parser.add_argument("--config", default=context.CONFIG)
+    parser.add_argument(
+        "--result-file", help="keep the result here, and return one that an interrupted caller has left"
+    )
     commands = parser.add_subparsers(required=True, dest="command")
 
     def add_subcommand(name, function):
@@ -254,6 +270,13 @@ def build_parser() -> argparse.ArgumentParser:
     everything.add_argument(
         "--expire-protected", action="store_true", help="also expire the last usable backup of a previous cluster"
     )
+    for command in (job, everything):
+        command.add_argument(
+            "--timeout",
+            type=int,
+            default=BackupJob.timeout,
+            help="seconds without progress after which an ad hoc job fails",
+        )
     add_subcommand("status", show_job_status)
     add_subcommand("catalog", show_catalog).add_argument("--deep", action="store_true", help="verify file checksums")
     add_subcommand("prune", prune_backups).add_argument(
@@ -288,7 +311,12 @@ def main() -> int:
     try:
         host = context.load_backup_context(options.config)
         service_user.switch_to_backup_user(host)
-        print(json.dumps(options.function(host, options), indent=1))
+        command = functools.partial(options.function, host, options)
+        print(
+            json.dumps(
+                runner.run_or_attach(options.result_file, command) if options.result_file else command(), indent=1
+            )
+        )
     except (OperationError, OSError) as error:
         print(f"holdfast-backup: {str(error).rstrip('.')}.", file=sys.stderr)
         return 1

@@ -66,7 +66,7 @@ argument_specs:
             description: Maximum write rate to O(backup_dir) in bytes per second, such as V(20M). Unlimited by default.
             type: str
           timeout:
-            description: Maximum run time, in seconds. Defaults to one day.
+            description: Number of seconds without progress after which the job fails. Defaults to 7200. The total run time is not limited.
             type: int
           wait:
             description: Maximum number of seconds to wait for another job that uses the same resource. Defaults to 3600.

@@ -526,7 +526,7 @@ argument_specs:
         default: INFO
       patroni_start_timeout:
         description: >-
-          Maximum number of seconds to wait for a member to reach the C(running) or C(streaming) state.
-          The timeout is extended while a new replica is being cloned. You may still need a higher value to reinitialize a large replica.
+          Number of seconds that a member may go without progress before it reaches the C(running) or C(streaming) state.
+          The total duration of a copy, a rewind or a recovery is not limited.
         type: int
         default: 300

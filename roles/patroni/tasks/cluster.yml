@@ -6,21 +6,18 @@
 
 - name: cluster | Reinitialize a member that was down during a restore
   ansible.builtin.include_tasks: reinitialize.yml
-  when: (cluster_plan.secrets_dir ~ '/missed-restore/' ~ inventory_hostname) | expanduser is directory
+  # A replacement host could not read its predecessor's record before it was configured.
+  when: __patroni_data.missed_restore or (__patroni_data.state == 'empty' and __patroni_data.has_data)
 
 - name: cluster | Wait until the member is running
-  holdfast.persistence.patroni_cluster_info:
-    wait: "{{ cluster_plan.patroni.start_timeout }}"
-    monitor_password: "{{ lookup('holdfast.persistence._secret_value', cluster_plan.patroni.monitor_login.monitor_password) }}"
-    monitor_cert: "{{ cluster_plan.patroni.monitor_login.monitor_cert }}"
-    expect:
-      members: ["{{ inventory_hostname }}"]
-      minimum_synchronous: "{{ [cluster_plan.patroni.healthy.minimum_synchronous, ansible_play_hosts | length - 1] | min }}"
-    unit: patroni.service
-    wake: "{{ __patroni_data.state == 'empty' }}"
-  module_defaults:
-    group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
-  register: __patroni_cluster
+  ansible.builtin.import_tasks: wait.yml
+  vars:
+    __patroni_may_wait_again: true
+
+# Only a member's own host can see its progress. By now, the task above has waited for every member that was busy.
+- name: cluster | Wait again for a member that depended on another one
+  ansible.builtin.include_tasks: wait.yml
+  when: __patroni_cluster.unmet | length > 0
 
 - name: cluster | Finish setting up a new member
   ansible.builtin.include_tasks: finish_new_member.yml

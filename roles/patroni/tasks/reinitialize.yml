@@ -9,18 +9,11 @@
       holdfast.persistence.patroni_cluster_info:
         wait: "{{ cluster_plan.patroni.start_timeout }}"
         expect: {members: []}
-      register: __patroni_cluster
+        unit: patroni.service
 
-    - name: reinitialize | Reinitialize the replica
-      holdfast.persistence.patroni_member:
-        state: reinitialized
-        wait: "{{ cluster_plan.patroni.start_timeout }}"
-      when: __patroni_cluster.leader != inventory_hostname and __patroni_data.state != 'empty'
-
-- name: reinitialize | Clear the member's pending reinitialization flag
-  ansible.builtin.file:
-    path: "{{ cluster_plan.secrets_dir }}/missed-restore/{{ inventory_hostname }}"
-    state: absent
-  delegate_to: localhost
-  vars:
-    ansible_become: false
+    - name: reinitialize | Start the copy unless the member has already been repaired
+      holdfast.persistence._patroni_prepare:
+        path: "{{ cluster_plan.patroni.data_dir }}"
+        cluster_name: "{{ cluster_plan.name }}"
+        version: "{{ cluster_plan.platform.postgresql.version }}"
+        rebuild: "{{ 'never' if __patroni_data.state == 'empty' else 'if_diverged' }}"

@@ -33,12 +33,10 @@
     nodes: "{{ cluster_plan.valkey.nodes }}"
     replicas: "{{ cluster_plan.valkey.replicas }}"
     fail_on: none
+    wait: 120
+    wait_for: "{{ cluster_plan.valkey.blocking_rules }}"
   module_defaults:
     group/holdfast.persistence.valkey: "{{ lookup('holdfast.persistence._secret_value', cluster_plan.valkey.connection) }}"
-  register: __valkey_health
-  until: __valkey_health is not failed and __valkey_health.findings | map(attribute='rule') | intersect(cluster_plan.valkey.blocking_rules) == []
-  retries: 120
-  delay: 1
   run_once: true
   when: cluster_plan.valkey.mode == 'replication' and not ansible_check_mode and cluster_plan.down.valkey | length == 0
 

@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.errors import OperationError
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import data_directories
-from support.servers.run_module import fail_module
+from support.servers.run_module import fail_module, finish, start
 
 pytestmark = [pytest.mark.test, pytest.mark.skipif(os.geteuid() != 0, reason="changes owners")]
 OWNER, SUFFIX = "nobody", ".before-1"
@@ -117,9 +117,10 @@ def test_tablespace_of_another_user_is_rejected(root: Path) -> None:
 def test_step_waits_for_one_that_a_killed_run_left_behind(tmp_path: Path) -> None:
     descriptor = os.open(tmp_path, os.O_RDONLY)
     fcntl.flock(descriptor, fcntl.LOCK_EX)
-    options = {"name": "a", "stanza": "lab", "data_dir": "/nowhere", "bin_dir": "/nowhere", "version": "17"}
-    message = fail_module(
-        "_pgbackrest_restore", {"step": "inspect", "settings": {**options, "state_dir": str(tmp_path), "timeout": 1}}
-    )
+    settings = {"name": "a", "stanza": "lab", "data_dir": "/nowhere", "bin_dir": "/nowhere", "version": "17"}
+    options = {"step": "inspect", "settings": settings | {"state_dir": str(tmp_path), "timeout": 1}}
+    attached = start("_pgbackrest_restore", {**options, "settings": options["settings"] | {"attaches": True}})
+    assert "To stop it, run cancel.yml" in fail_module("_pgbackrest_restore", options)
+    assert attached.poll() is None
     os.close(descriptor)
-    assert "still running after 1 s" in message
+    assert finish(attached)["host"]["name"] == "a"

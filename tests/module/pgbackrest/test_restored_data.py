@@ -22,7 +22,7 @@ from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations.re
     plan_restore,
 )
 from support.servers.postgresql_releases import create_wrappers, unpack
-from support.servers.run_module import run_module
+from support.servers.run_module import ModuleFailedError, run_module
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="runs the servers as postgres")
 MARKER, PASSPHRASE = "unmasked-value", "the passphrase of the source"
@@ -85,6 +85,15 @@ class Site:
         finally:
             self.run("pg_ctl", "stop", "-D", self.root / data)
 
+    @contextlib.contextmanager
+    def hook(self, pattern: str, script: str) -> Iterator[None]:
+        """Run a shell script before each pgBackRest command whose arguments match a pattern."""
+        (self.root / "hook").write_text(f'case "$*" in {pattern}) {script};; esac\n')
+        try:
+            yield
+        finally:
+            (self.root / "hook").unlink()
+
     def restore(
         self, data: str, plan: dict[str, Any] | None = None, clone: CloneOptions | None = None, **settings: Any
     ) -> None:
@@ -115,7 +124,8 @@ def site() -> Iterator[Site]:
         loader = min(path for path in package.rglob("ld-linux*.so.*") if path.is_file() and not path.is_symlink())
         wrapper = site.bin_dir / "pgbackrest"
         command = f'"{loader}" --library-path "{loader.parent}" --argv0 "{wrapper}" "{package}/usr/bin/pgbackrest"'
-        wrapper.write_text(f'#!/bin/sh\nexec {command} "$@"\n')
+        hook = root / "hook"
+        wrapper.write_text(f'#!/bin/sh\n[ ! -e {hook} ] || . {hook}\nexec {command} "$@"\n')
         wrapper.chmod(0o755)
         site.run("initdb", "--no-sync", "--data-checksums", "--locale=C.UTF-8", root / "source")
         with (root / "source/postgresql.conf").open("a") as stream:
@@ -190,3 +200,33 @@ def test_restore_brings_back_no_revoked_login(site: Site) -> None:
     with site.running("restored"):
         found = site.sql("SELECT rolname, rolcanlogin, rolpassword IS NULL FROM pg_authid WHERE oid > 16383 ORDER BY 1")
     assert found.split() == ["locked|f|f", "other|t|f", "outsider|f|t", "removed|f|t", "shop|f|t"]
+
+
+def test_failed_fetch_is_retried(site: Site) -> None:
+    once = f'mkdir {site.root}/failed-$(echo "$*" | md5sum | cut -c 1-8) 2> /dev/null && exit 103'
+    with site.hook("*archive-get*", once):
+        site.restore("retried", stanza="source")
+    assert list(site.root.glob("failed-*"))
+    with site.running("retried"):
+        assert site.sql("SELECT count(*) FROM customers", "shop") == "301"
+
+
+def test_stalled_replay_fails_and_says_where(site: Site) -> None:
+    with site.hook("*archive-get*", "exec sleep 100"), pytest.raises(ModuleFailedError) as failure:
+        site.restore("stalled", stanza="source", timeout=8)
+    assert "The restore made no progress for 8 s. It stopped at: Replaying WAL" in str(failure.value)
+    site.restore("stalled", stanza="source")
+
+
+def test_interrupted_copy_keeps_the_files_that_are_complete(site: Site) -> None:
+    data = site.root / "resumed"
+    # The command leaves what a kill shortly before its end would leave.
+    partial = f'mv {site.root}/hook {site.root}/off; "$0" "$@"; mv {site.root}/off {site.root}/hook; rm {data}/global/pg_control'
+    with site.hook("*\\ restore", f"{partial}; : > {data}/base/1/1259; exit 1"), pytest.raises(ModuleFailedError):
+        site.restore("resumed", stanza="source")
+    # A file that is deleted and copied again would no longer be this one.
+    os.link(data / "base/1/1249", site.root / "kept")
+    site.restore("resumed", stanza="source")
+    assert (data / "base/1/1249").samefile(site.root / "kept")
+    with site.running("resumed"):
+        assert site.sql("SELECT count(*) > 0 FROM pg_class", "template1") == "t"

@@ -55,8 +55,10 @@ class Hosts(Simulation):
         }
 
     def valkey_replication_check(self, host: str, arguments: Values) -> Values:
-        self.syncing = {name: checks - 1 for name, checks in self.syncing.items() if checks}
-        return {"findings": [{"rule": "replica_link_down", "found": f"{name} is syncing"} for name in self.syncing]}
+        # The module waits for the synchronization only if it is asked to.
+        if arguments["wait"] and "replica_link_down" in arguments["wait_for"]:
+            self.syncing = {}
+        return {"findings": []}
 
     def valkey_failover(self, host: str, arguments: Values) -> None:
         name = f"{host}:{arguments['port']}"

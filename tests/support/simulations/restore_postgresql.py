@@ -195,7 +195,7 @@ class Hosts(Simulation):
             if name == "stop_patroni":
                 self.allow_interruption()
                 member.running = False
-            elif name not in ("check_dcs", "validate", "cleanup"):
+            elif name not in ("check_dcs", "validate", "record_absent", "cleanup"):
                 restore_host.run_step_and_record_phase(name, cast(restore_host.LocalRestoreHost, member), state)
         return {"recovery_point": "LSN 0/1"} if names == ["serve"] else {}
 

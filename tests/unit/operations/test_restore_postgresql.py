@@ -75,11 +75,11 @@ def test_cache_is_flushed_while_the_database_is_offline():
 
 
 def test_member_that_is_down_is_recorded_for_recloning():
-    hosts, recorded = Hosts(), []
+    hosts = Hosts()
     hosts.groups, hosts.members[2].running = {**hosts.groups, "__left_out": ["c"]}, False
-    hosts.record_absent_members = lambda _host, variables: recorded.extend(variables["absent"])
     hosts.run()
-    assert recorded == ["c"]
+    calls = [task.arguments for _stage, _step, _host, task in hosts.calls]
+    assert [call["absent"] for call in calls if call.get("step") == ["record_absent"]] == [["c"]]
 
 
 def test_no_member_waits_before_all_have_started():

@@ -18,6 +18,7 @@ UNLOCKED = {
     **dict.fromkeys(
         ("akka_export", "backup", "events_export", "restore_drill"), "the jobs have their own locks, as under a timer"
     ),
+    "cancel": "the run that it stops may still hold the lock",
     "reconnect_pools": "applications can do the same at any time with holdfast.renew_pools()",
 }
 CHANGING = {

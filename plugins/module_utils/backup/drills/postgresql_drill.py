@@ -7,6 +7,7 @@ import os
 from collections.abc import Sequence
 
 from ...errors import OperationError
+from ...host.progress.stall import UNLIMITED_PG_CTL_WAIT
 from ...pgbackrest import recovery
 from ...pgbackrest.repository import find_newest_backup
 from ..physical import extension_checks, physical_backup, recoverability, temporary_instance
@@ -19,8 +20,6 @@ from .drill_job import DrillResult
 
 ENGINE = "postgresql"
 PORT = 5434
-RECOVERY_SECONDS = 24 * 3600.0
-CHECK_SECONDS = 12 * 3600.0
 
 
 def run_drill(context: BackupContext, job: BackupJob) -> list[DrillResult]:
@@ -54,9 +53,7 @@ def _restore_and_verify_backup(
 ) -> tuple[tuple[DrillCheck, ...], float, float | None]:
     """Restore a backup, recover to the end of the archive and verify the data. Returns the checks, the RTO and the RPO."""
     parent = os.path.join(context.backup_dir, service_user.SERVERS_DIRECTORY)
-    with temporary_instance.restore_instance(
-        context, arguments, parent=parent, port=PORT, timeout=RECOVERY_SECONDS
-    ) as server:
+    with temporary_instance.restore_instance(context, arguments, parent=parent, port=PORT) as server:
         is_promoted = server.client.fetch_value("SELECT NOT pg_is_in_recovery()")
         checks = [DrillCheck("recovery", is_promoted, "to the end of the archive")]
         # Time of the last commit according to the primary's clock. On an idle cluster, this can be old.
@@ -76,7 +73,7 @@ def _run_amcheck(server: temporary_instance.TemporaryInstance) -> DrillCheck:
     arguments = ["--progress", *server.client.build_cli_arguments(option="--maintenance-db")]
     arguments += ["--all", "--install-missing", "--heapallindexed", "--no-strict-names"]
     try:
-        server.run_program("pg_amcheck", *arguments, seconds=CHECK_SECONDS, progress="Checking all tables and indexes")
+        server.run_program("pg_amcheck", *arguments, progress="Checking all tables and indexes")
     except OperationError as error:
         return DrillCheck("pg_amcheck", False, str(error)[:400])
     return DrillCheck("pg_amcheck", True, "every table and index")
@@ -86,9 +83,9 @@ def _verify_checksums(server: temporary_instance.TemporaryInstance) -> DrillChec
     """Stop the server and verify all page checksums."""
     data = f"--pgdata={server.data_dir}"
     try:
-        server.run_program("pg_ctl", data, "--mode=fast", "--wait", "stop", seconds=CHECK_SECONDS)
+        server.run_program("pg_ctl", data, "--mode=fast", "--wait", UNLIMITED_PG_CTL_WAIT, "stop")
         reported = server.run_program(
-            "pg_checksums", "--check", "--progress", data, seconds=CHECK_SECONDS, progress="Verifying page checksums"
+            "pg_checksums", "--check", "--progress", data, progress="Verifying page checksums"
         )
     except OperationError as error:
         return DrillCheck("pg_checksums", False, str(error)[:400])

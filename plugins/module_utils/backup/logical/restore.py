@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from ...errors import OperationError
+from ...host.progress.stall import fail_if_stalled
 from ...pgbackrest import archiver, recovery
 from ..physical import extension_checks, physical_backup, temporary_instance
 from ..scheduling import context as contexts
@@ -95,9 +96,11 @@ def _restore_physical_backup(
     with tempfile.TemporaryDirectory(prefix=_PREFIX, dir=parent) as scratch:
         servers = os.path.join(context.backup_dir, service_user.SERVERS_DIRECTORY)
         directory = os.path.join(scratch, logical_backup.DUMP)
-        with temporary_instance.restore_instance(
-            context, arguments, parent=servers, timeout=request.timeout
-        ) as instance:
+        remedy = "Check the disks and the repository, or increase restore_timeout. Nothing was changed"
+        with (
+            fail_if_stalled(request.timeout, "The restore", remedy, [servers]),
+            temporary_instance.restore_instance(context, arguments, parent=servers) as instance,
+        ):
             failed = [one for one in extension_checks.check_extensions(instance, request.database) if not one.ok]
             if failed:
                 raise OperationError(

@@ -16,12 +16,14 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from ...errors import OperationError
-from ...host.files.content import replace_file
+from ...host.files.content import read_text, replace_file
 from ...host.files.privileges import run_as_user
-from ...host.polling import poll
 from ...host.progress.command import run_program
 from ...host.progress.estimate import PGBACKREST_PROGRESS_OPTION
-from ...postgresql import unprivileged
+from ...host.progress.progress_file import ProgressFile
+from ...host.progress.stall import UNLIMITED_PG_CTL_WAIT, StalledError
+from ...pgbackrest import recovery
+from ...postgresql import postmaster, unprivileged
 from ...postgresql.client import SqlClient
 from ...postgresql.libraries import format_required_preload_libraries
 from ..scheduling.context import BackupContext
@@ -51,7 +53,6 @@ hba_file = '{directory}/pg_hba.conf'
 ident_file = '{directory}/pg_ident.conf'
 ssl = off
 archive_mode = off
-hot_standby = off
 shared_buffers = 128MB
 {limits}
 logging_collector = off
@@ -114,12 +115,11 @@ def restore_instance(
     *,
     parent: str,
     port: int = 5433,
-    timeout: float = 3600,
 ) -> Iterator[TemporaryInstance]:
     """Yield a running server restored from a physical backup, and delete it afterward.
 
     arguments select the backup and the target for `pgbackrest restore`. The instance is created under parent, which needs enough free
-    space. timeout limits recovery, in seconds.
+    space. The caller provides the timeout with fail_if_stalled.
     Raises OperationError.
     """
     directory = os.path.join(parent, f"holdfast-instance-{port}")
@@ -134,8 +134,8 @@ def restore_instance(
         begun = time.monotonic()
         _restore_files(context, arguments, directory, instance.data_dir)
         _write_server_config(instance)
-        _start_server(instance, timeout)
-        _wait_for_recovery(instance, timeout)
+        with ProgressFile("Replaying WAL in a temporary instance"):
+            _start_and_recover(instance)
         yield replace(instance, restore_seconds=time.monotonic() - begun)
     finally:
         remove_instance(directory, bin_dir)
@@ -162,6 +162,9 @@ def _restore_files(context: BackupContext, arguments: Sequence[str], directory: 
         what="pgbackrest restore",
         progress="Restoring a backup to a temporary instance",
     )
+    path = f"{data_dir}/postgresql.auto.conf"
+    with run_as_user(USER):
+        replace_file(path, recovery.add_fetch_retries(read_text(path)), mode=0o600)
 
 
 def _write_file_as_postgres(path: str, text: str) -> None:
@@ -180,38 +183,24 @@ def _write_server_config(instance: TemporaryInstance) -> None:
     _write_file_as_postgres(f"{directory}/pg_ident.conf", "")
 
 
-def _start_server(instance: TemporaryInstance, timeout: float) -> None:
-    """Start the server. Raises OperationError with the end of its log."""
+def _start_and_recover(instance: TemporaryInstance) -> None:
+    """Start the server and wait until it has finished recovery. Raises OperationError with the end of its log."""
     directory, data_dir = instance.directory, instance.data_dir
     options = f"-c config_file={directory}/postgresql.conf -c data_directory={data_dir}"
     # Only the command line overrides the backup's postgresql.auto.conf. A subscription would consume the cluster's changes.
     options += " -c listen_addresses= -c max_logical_replication_workers=0 -c synchronous_standby_names="
-    options += " -c cron.launch_active_jobs=off -c timescaledb.max_background_workers=0"
+    options += " -c hot_standby=off -c cron.launch_active_jobs=off -c timescaledb.max_background_workers=0"
     arguments = [f"--pgdata={data_dir}", f"--log={directory}/log", "-o", options, "--wait"]
     try:
-        instance.run_program("pg_ctl", *arguments, f"--timeout={timeout:.0f}", "start", seconds=timeout + STOP_SECONDS)
+        instance.run_program("pg_ctl", *arguments, UNLIMITED_PG_CTL_WAIT, "start")
+    except StalledError:
+        raise
     except OperationError as error:
-        raise OperationError(
-            f"The restored server did not start within {timeout:.0f} s: {_read_log_tail(directory)}"
-        ) from error
-
-
-def _wait_for_recovery(instance: TemporaryInstance, timeout: float) -> None:
-    """Wait until the server has finished recovery. Raises OperationError with the end of its log."""
-    for _attempt in poll(timeout, 0.25):
-        try:
-            if not instance.client.fetch_value("SELECT pg_is_in_recovery()"):
-                return
-            problem = "still in recovery"
-        except OperationError as error:
-            problem = str(error)
-        try:
-            instance.run_program("pg_ctl", f"--pgdata={instance.data_dir}", "status", seconds=10)
-        except OperationError as error:
-            raise OperationError(f"The restored server exited: {_read_log_tail(instance.directory)}") from error
-    raise OperationError(
-        f"Recovery did not finish within {timeout:.0f} s ({problem}): {_read_log_tail(instance.directory)}"
-    )
+        raise OperationError(f"The restored server did not start: {_read_log_tail(directory)}") from error
+    for _attempt in postmaster.poll_recovery(data_dir):
+        pass
+    if not postmaster.read_postmaster_status(data_dir):
+        raise OperationError(f"The restored server exited: {_read_log_tail(directory)}")
 
 
 def _read_log_tail(directory: str) -> str:

@@ -82,8 +82,8 @@ class BackupJob:
 
     calendar is a systemd.time(7) expression. `where` is `here`, or restricts the job to the current primary, the first replica or
     the first running member. delay is the maximum random delay. persistent enables catching up on missed runs. nice, io_class and
-    io_priority set the scheduling priority. rate limits writes in bytes per second (0 is unlimited). timeout limits the run time, and
-    wait limits the time spent waiting for a lock. All durations are in seconds. options depend on the kind.
+    io_priority set the scheduling priority. rate limits writes in bytes per second (0 is unlimited). timeout limits the time without
+    progress, and wait the time spent waiting for a lock. All durations are in seconds. options depend on the kind.
     """
 
     name: str
@@ -96,7 +96,7 @@ class BackupJob:
     io_class: str = "best-effort"
     io_priority: int = 7
     rate: int = 0
-    timeout: int = _DAY
+    timeout: int = 7200
     wait: int = 3600
     options: Mapping[str, Any] = field(default_factory=dict)
 
@@ -225,7 +225,8 @@ def render_service_unit(job: BackupJob, program: str, writable: str) -> str:
         "[Service]",
         "Type=oneshot",
         f"ExecStart={' '.join(INTERPRETER)} {program} run {job.name}",
-        f"TimeoutStartSec={job.timeout}",
+        # The job itself fails if it stops making progress.
+        "TimeoutStartSec=infinity",
         # Stop child processes together with the job.
         "KillMode=control-group",
         f"Nice={job.nice}",

@@ -44,8 +44,8 @@ OWNER_FILE = "holdfast-owner.json"
 _ENCRYPTED_NAME = re.compile(r"[0-9a-v]{26}")
 _OTHER_PREFIX = "Give each cluster its own prefix in backup_offsite"
 _TAKE_OVER = "run holdfast-backup claim --take-over on the backup host"
-# Longer than the job timeout.
-SAS_LIFETIME = datetime.timedelta(days=2)
+# A token must outlast the longest upload. It exists only in the environment of one job's rclone processes.
+SAS_LIFETIME = datetime.timedelta(days=30)
 _BASE, _CRYPT = "base", "store"
 _SCHEMES = ("http://", "https://")
 

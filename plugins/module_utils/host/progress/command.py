@@ -36,6 +36,7 @@ def run_program(
     The command is killed if this process dies, so the next run never encounters an orphan.
     `user` defaults to the current user, `environment` adds variables, and `given` is the standard input.
     `what` replaces the command name in errors. `progress` is the operation label for a command that prints its progress.
+    Such a command has no `seconds`, because its duration depends on the data (see stall.py).
     """
     name = what or os.path.basename(command[0])
     options: dict[str, Any] = {"user": user, "env": {**os.environ, "LC_ALL": "C.UTF-8", **(environment or {})}}
@@ -44,9 +45,7 @@ def run_program(
     supervised = ["setpriv", "--pdeathsig=KILL", "--", *command]
     try:
         if progress:
-            status, output = run_with_progress(
-                supervised, progress, seconds=seconds, stdin=subprocess.DEVNULL, **options
-            )
+            status, output = run_with_progress(supervised, progress, stdin=subprocess.DEVNULL, **options)
         else:
             done = run_to_completion(supervised, given, seconds, cwd="/", **options)
             status = done.returncode

@@ -78,6 +78,11 @@ class OperationProgress:
             parts.append(f"no progress for {format_duration(self.quiet)}")
         return f"{self.operation}: {', '.join(parts)}"
 
+    @property
+    def position(self) -> str:
+        """The label and the amount completed, without any times."""
+        return f"{self.operation}, {self._format_done_of_total()}" if self.done or self.total else self.operation
+
     def _format_done_of_total(self) -> str:
         if self.unit == PERCENT:
             return f"{self.done:.0f} %"

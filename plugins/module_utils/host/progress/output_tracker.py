@@ -6,7 +6,6 @@ from __future__ import annotations
 import subprocess
 from collections import deque
 from collections.abc import Sequence
-from threading import Timer
 from typing import Any
 
 from ..process import ChildProcess
@@ -17,13 +16,10 @@ from .progress_file import ProgressFile
 KEPT_LINES = 200
 
 
-def run_with_progress(
-    command: Sequence[str], operation: str, *, seconds: float | None = None, **options: Any
-) -> tuple[int, str]:
+def run_with_progress(command: Sequence[str], operation: str, **options: Any) -> tuple[int, str]:
     """Run a command and publish its progress. Return its exit status and the tail of its other output.
 
-    `operation` is the progress label, `seconds` is the timeout, and `options` are passed to ChildProcess.
-    Raises OSError, subprocess.SubprocessError.
+    `operation` is the progress label, and `options` are passed to ChildProcess. Raises OSError, subprocess.SubprocessError.
     """
     output: deque[str] = deque(maxlen=KEPT_LINES)
     with (
@@ -32,9 +28,6 @@ def run_with_progress(
             command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace", cwd="/", **options
         ) as process,
     ):
-        timer = Timer(seconds or 0, process.kill)
-        if seconds:
-            timer.start()
         try:
             # Text mode also splits on carriage returns, which commands use to overwrite their progress line.
             for line in process.stdout or ():
@@ -43,10 +36,7 @@ def run_with_progress(
                     note.publish(done)
                 elif is_diagnostic_line(line):
                     output.append(line)
-            status = process.wait()
-        finally:
-            stopped = seconds is not None and not timer.is_alive()
-            timer.cancel()
-        if stopped and status:
-            raise subprocess.TimeoutExpired(list(command), seconds or 0)
-    return status, "".join(output)
+            return process.wait(), "".join(output)
+        except BaseException:
+            process.kill()
+            raise

@@ -23,6 +23,8 @@ PREFIX = "holdfast-work-"
 MAX_FILE_BYTES = 4096
 WRITE_SECONDS = 1.0
 _numbers = itertools.count()
+# The operations of this process, outermost first.
+_open_files: list[ProgressFile] = []
 
 
 class ProgressFile:
@@ -49,10 +51,12 @@ class ProgressFile:
                 try_lock(self._descriptor, WRITE_SECONDS)
                 break
         self._write_progress()
+        _open_files.append(self)
         return self
 
     def __exit__(self, *_details: object) -> None:
         """Remove the progress file."""
+        _open_files.remove(self)
         if self._descriptor >= 0:
             with contextlib.suppress(OSError):
                 os.unlink(self._path)
@@ -64,6 +68,11 @@ class ProgressFile:
         if time.time() - self._written >= WRITE_SECONDS:
             self._write_progress()
 
+    @property
+    def position(self) -> str:
+        """The operation and the amount that it has completed."""
+        return progress_from_dict(self._content).position
+
     def _write_progress(self) -> None:
         self._written = time.time()
         if self._descriptor >= 0:
@@ -71,6 +80,11 @@ class ProgressFile:
             with contextlib.suppress(OSError):
                 # Only the first line is read, so the file does not need to be truncated.
                 os.pwrite(self._descriptor, text.encode(), 0)
+
+
+def describe_current_operation() -> str:
+    """Return the position of this process's innermost operation, or an empty string if it has none."""
+    return _open_files[-1].position if _open_files else ""
 
 
 def list_running_operations() -> list[OperationProgress]:

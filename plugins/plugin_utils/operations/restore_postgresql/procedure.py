@@ -107,9 +107,7 @@ def restore_cluster(
         # The database is offline at this point, so clients cannot repopulate the cache with pre-restore data.
         yield Step("Flush the cache", work.to_restore, task_file=f"{TASKS}/flush_cache.yml")
     yield steps.start_primary(work.primary_to_start, work)
-    if is_restore and absent:
-        name, task_file = "Record the members to be recloned by site.yml", f"{TASKS}/record_absent_members.yml"
-        yield Step(name, members[:1], task_file=task_file, variables={"absent": absent})
+    yield steps.record_absent_members(members[:1] if is_restore and absent else [], {**restore, "absent": absent})
     yield steps.move_data_dir_aside(work.to_set_aside, restore)
     yield steps.start_replicas(work.replicas_to_start)
     yield steps.wait_for_replicas(work.replicas_to_start)

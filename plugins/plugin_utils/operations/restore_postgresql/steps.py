@@ -22,6 +22,8 @@ def build_restore_task(host: StepHost, module_steps: Sequence[str], arguments: V
     """Return the task that runs steps of the _pgbackrest_restore module. settings are added to those of the host."""
     patroni = host.plan["patroni"]
     own = {"timeout": host.options["restore_timeout"], "promotable": not patroni["tags"].get("nofailover")}
+    # A rollback must not wait for the restore that it abandons.
+    own["attaches"] = host.options["restore_action"] == "restore"
     settings = {**patroni["restore_options"], **own, **settings}
     return Task("_pgbackrest_restore", {"step": list(module_steps), "settings": settings, **arguments})
 
@@ -35,6 +37,7 @@ inspect_members = define_module_step("Inspect the data directories", "inspect")
 check_disk_space = define_module_step("Check directories and disk space", "validate")
 stop_primary = define_module_step("Stop Patroni on the primary", "stop_patroni")
 roll_back_restore = define_module_step("Roll back to the original data", "roll_back")
+record_absent_members = define_module_step("Record the members to be recloned by site.yml", "record_absent")
 move_data_dir_aside = define_module_step("Move the replica data directories aside", "set_aside")
 record_members_running = define_module_step("Record that all members are running", "serve")
 mark_restore_finished = define_module_step("Mark the restore as complete", "finish")

@@ -165,8 +165,3 @@ def test_command_progress_is_tracked_until_it_exits(status: int) -> None:
         status,
         "Blocks scanned: 512\n",
     )
-
-
-def test_command_is_killed_after_its_timeout() -> None:
-    with pytest.raises(subprocess.TimeoutExpired):
-        run_with_progress([sys.executable, "-c", "import time; time.sleep(60)"], "Sleeping", seconds=0.2)
