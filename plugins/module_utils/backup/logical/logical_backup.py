@@ -38,14 +38,15 @@ def run_dump_job(context: BackupContext, job: BackupJob) -> JobResult:
     """Create one backup per section and database, from the most suitable member. Raises OperationError."""
     sections, parallel = job.options.get("sections") or ["full", "globals"], job.options.get("parallel", 2)
     removed = store.remove_partial_backups(context.backup_dir, ENGINE)
-    known = store.list_backups(context.backup_dir, ENGINE)
+    known = (backup.manifest for backup in store.list_backups(context.backup_dir, ENGINE) if backup.manifest)
+    last_sizes = {(manifest.kind, manifest.extras.get("database", "")): manifest.bytes for manifest in known}
     candidates = contexts.rank_dump_sources(contexts.wait_for_leader(context, 60), job.options.get("source", "replica"))
     names = _list_databases(context, candidates, job.options.get("databases") or [])
     wanted = [(section, "") for section in sections if section == "globals"]
     wanted += [(section, name) for name in names for section in sections if section != "globals"]
     labels, size, errors = [], 0, []
     for section, name in wanted:
-        needed = _find_last_dump_size(known, section, name) * 6 // 5 + _MIN_FREE_BYTES
+        needed = last_sizes.get((section, name), 0) * 6 // 5 + _MIN_FREE_BYTES
         try:
             contexts.require_free_space(
                 os.path.join(context.backup_dir, ENGINE), needed, f"the {section} dump of {name or 'roles'}"
@@ -60,15 +61,6 @@ def run_dump_job(context: BackupContext, job: BackupJob) -> JobResult:
         raise OperationError("; ".join(errors) + (f" (created: {', '.join(labels)})" if labels else ""))
     swept = f"; removed {len(removed)} unfinished dump(s)" if removed else ""
     return JobResult(f"{len(labels)} dumps of {len(names)} databases{swept}", {ENGINE: labels}, size)
-
-
-def _find_last_dump_size(known: Sequence[store.StoredBackup], section: str, name: str) -> int:
-    sizes = [
-        backup.manifest.bytes
-        for backup in known
-        if backup.manifest and backup.manifest.kind == section and backup.manifest.extras.get("database", "") == name
-    ]
-    return sizes[-1] if sizes else 0
 
 
 def _list_databases(context: BackupContext, candidates: Sequence[PatroniMember], wanted: Sequence[str]) -> list[str]:

@@ -470,26 +470,25 @@ def run_upload_job(context: BackupContext, job: BackupJob) -> JobResult:
 
 def _upload_missing_backups(context: BackupContext, target: OffsiteTarget, engine: str) -> tuple[list[str], int]:
     labels, size = [], 0
-    for backup in _select_backups_to_upload(context, target, engine):
+    for label in _select_backups_to_upload(context, target, engine):
         # Verify the checksums first so that a corrupt backup never replaces a valid copy.
-        deep = store.inspect_backup(context.backup_dir, engine, backup.label, deep=True)
+        deep = store.inspect_backup(context.backup_dir, engine, label, deep=True)
         if deep.problems or deep.manifest is None:
-            raise OperationError(f"{backup.path} is damaged and was not uploaded: {'; '.join(deep.problems)}")
-        target.upload_backup(engine, backup.label, backup.path)
-        labels.append(backup.label)
+            raise OperationError(f"{deep.path} is damaged and was not uploaded: {'; '.join(deep.problems)}")
+        target.upload_backup(engine, label, deep.path)
+        labels.append(label)
         size += deep.manifest.bytes
     return labels, size
 
 
-def _select_backups_to_upload(context: BackupContext, target: OffsiteTarget, engine: str) -> list[store.StoredBackup]:
-    """Return the valid backups that the target is missing, and that its retention rule would not delete immediately."""
-    local = store.list_backups(context.backup_dir, engine)
+def _select_backups_to_upload(context: BackupContext, target: OffsiteTarget, engine: str) -> list[str]:
+    """Return the labels of the valid backups that the target is missing, and that its retention rule would not delete immediately."""
     uploaded = {backup.label for backup in target.list_backups(engine) if not backup.problems}
     entries = [
         backup_catalog.build_manifest_entry(backup.manifest, target.name, backup.path, sha256=backup.sha256)
-        for backup in local
+        for backup in store.list_backups(context.backup_dir, engine)
         if backup.manifest and (backup.label in uploaded or not backup.problems)
     ]
     rule = target.parse_retention_rule(engine)
     expired = retention.find_expired_backups(entries, rule, clock.get_utc_time().timestamp()) if rule else {}
-    return [backup for backup in local if not (backup.problems or backup.label in uploaded or backup.label in expired)]
+    return [entry.label for entry in entries if entry.label not in uploaded and entry.label not in expired]

@@ -66,10 +66,8 @@ def list_backup_files(directory: str) -> Iterator[str]:
     """Yield the relative paths of all files in a directory, excluding the manifest."""
     for path, directories, names in os.walk(directory):
         directories.sort()
-        for name in sorted(names):
-            relative = os.path.relpath(os.path.join(path, name), directory)
-            if relative != manifests.FILE_NAME:
-                yield relative
+        prefix = "" if path == directory else f"{os.path.relpath(path, directory)}/"
+        yield from (prefix + name for name in sorted(names) if prefix + name != manifests.FILE_NAME)
 
 
 def hash_file(path: str) -> str:
@@ -126,9 +124,9 @@ def list_backup_directories(backup_dir: str, engine: str) -> list[str]:
         return []
 
 
-def list_backups(backup_dir: str, engine: str, deep: bool = False) -> list[StoredBackup]:
-    """Return all backups of an engine, oldest first."""
-    return [inspect_backup(backup_dir, engine, label, deep) for label in list_backup_labels(backup_dir, engine)]
+def list_backups(backup_dir: str, engine: str, deep: bool = False) -> Iterator[StoredBackup]:
+    """Yield all backups of an engine, oldest first. Avoid keeping them, because a dump's manifest has an entry for each table."""
+    return (inspect_backup(backup_dir, engine, label, deep) for label in list_backup_labels(backup_dir, engine))
 
 
 def remove_partial_backups(backup_dir: str, engine: str) -> list[str]:

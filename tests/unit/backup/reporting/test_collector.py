@@ -6,6 +6,7 @@ from __future__ import annotations
 import contextlib
 import datetime
 import pathlib
+import tracemalloc
 from typing import Any
 
 import pytest
@@ -13,7 +14,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.backup import
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.reporting import collector
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.scheduling import context as contexts
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.scheduling import jobs
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.storage import backup_catalog, clock
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup.storage import backup_catalog, clock, manifest
 from ansible_collections.holdfast.persistence.plugins.module_utils.errors import OperationError
 
 DUE = datetime.datetime(2026, 11, 29, 1, 30, tzinfo=datetime.UTC).timestamp()
@@ -106,3 +107,20 @@ def test_failing_dump_is_not_hidden_by_another_database(
     assert [
         one.rule for one in collector.check_backup_health(host, collector.CatalogSnapshot([fresh], {}), [dumps])
     ] == expected
+
+
+def test_catalog_memory_does_not_grow_with_the_files_of_retained_dumps(tmp_path: pathlib.Path) -> None:
+    # A dump has one file for each table.
+    files = tuple(manifest.ManifestFile(f"dump/{number}.dat", 1, "0" * 64) for number in range(500))
+    host, moment = contexts.BackupContext({"cluster": "lab", "backup_dir": str(tmp_path)}), "2026-11-29T00:00:00Z"
+    peaks = {}
+    for day in range(1, 21):
+        dump = manifest.Manifest("logical", "full", "lab", f"202611{day:02}T000000Z", moment, moment, files=files)
+        (tmp_path / "logical" / dump.label).mkdir(parents=True)
+        (tmp_path / "logical" / dump.label / manifest.FILE_NAME).write_text(manifest.serialize_manifest(dump))
+        if day in (2, 20):
+            tracemalloc.start()
+            assert len(collector.collect_catalog(host).entries) == day
+            peaks[day] = tracemalloc.get_traced_memory()[1]
+            tracemalloc.stop()
+    assert peaks[20] < 1.5 * peaks[2]

@@ -167,7 +167,7 @@ def store_backup(root, label="20261126T041243Z-full"):
 
 def test_backup_is_listed_only_after_it_is_finished(tmp_path):
     partial, desired = store_backup(tmp_path)
-    assert store.list_backups(str(tmp_path), "logical") == []
+    assert list(store.list_backups(str(tmp_path), "logical")) == []
     store.finish_backup(partial, desired)
     (found,) = store.list_backups(str(tmp_path), "logical", deep=True)
     assert found.problems == () and found.manifest == desired
