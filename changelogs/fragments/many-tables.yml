@@ -2,3 +2,4 @@
 # SPDX-License-Identifier: Apache-2.0
 bugfixes:
   - backup role - listing the backups no longer keeps the file list of every retained dump in memory.
+  - backup role - listing off-site copies on S3 no longer sends two requests for each file, which could time out for dumps of many tables.

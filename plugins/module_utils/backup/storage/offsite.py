@@ -187,8 +187,10 @@ class OffsiteTarget:
 
 
 def _list_remote_directory(target: OffsiteTarget, path: str, *options: str) -> list[dict[str, Any]]:
+    # On S3, the modification time and the MIME type would cost one request for each object.
+    arguments = ["lsjson", "--no-modtime", "--no-mimetype", *options, path]
     try:
-        return list(json.loads(target.run_rclone("lsjson", *options, path, seconds=LIST_SECONDS)))
+        return list(json.loads(target.run_rclone(*arguments, seconds=LIST_SECONDS)))
     except OperationError as error:
         # Object stores have no empty directories.
         if "directory not found" in str(error):
