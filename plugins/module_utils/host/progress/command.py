@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import os
+import re
 import shutil
 import subprocess
 from collections.abc import Mapping, Sequence
@@ -15,6 +16,8 @@ from .output_tracker import run_with_progress
 
 # Keep the end of the output, where the error is reported.
 _MAX_ERROR_LENGTH = 1500
+# After the cause of an error, pg_dump quotes the statement, which can name thousands of tables.
+_LONG_LINE = re.compile(r"^(.{400}).{200,}(.{400})$", re.MULTILINE)
 
 
 class CommandTimeoutError(OperationError):
@@ -55,5 +58,6 @@ def run_program(
     except (OSError, subprocess.SubprocessError) as error:
         raise OperationError(f"{name} could not be started: {error}") from error
     if status:
-        raise OperationError(f"{name} failed (status {status}): {output.strip()[-_MAX_ERROR_LENGTH:] or 'no output'}")
+        reason = _LONG_LINE.sub(r"\1 ... \2", output.strip())[-_MAX_ERROR_LENGTH:]
+        raise OperationError(f"{name} failed (status {status}): {reason or 'no output'}")
     return output
