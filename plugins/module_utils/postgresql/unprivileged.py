@@ -142,13 +142,15 @@ def analyze_tables(client: SqlClient, database: str, **settings: str | None) -> 
             connection.execute("; ".join(statements))
 
 
-def query_read_only(client: SqlClient, sql: str, database: str, relations: str = "", **settings: str | None) -> str:
+def query_read_only(
+    client: SqlClient, sql: str, database: str, relations: str = "", app_role: str = "", **settings: str | None
+) -> str:
     """Run `sql` on a primary as the application, through a superuser's client, and change nothing. Raises SqlError.
 
     The result is the last statement's row as psql would print it, or the number of rows if there are several. Unqualified names are
-    found through the database's search_path if `relations` (see TemporaryRoleScope) is empty.
+    found through the database's search_path if `relations` is empty. See TemporaryRoleScope for it and for app_role.
     """
-    name = generate_role_name()
+    name, scope = generate_role_name(), TemporaryRoleScope(relations, role=app_role)
     path = "current_setting('search_path')" if relations else _SEARCH_PATH.format(role=0)
     script = f"""BEGIN;
 SET LOCAL session_replication_role = replica;
@@ -163,7 +165,7 @@ DECLARE result record; total bigint; BEGIN
     SELECT string_agg(CASE value WHEN 'true' THEN 't' WHEN 'false' THEN 'f' ELSE coalesce(value, '') END, '|')
     FROM json_each_text(to_json(result))) ELSE concat(total, ' rows') END;
 END $$;
-{_build_create_role_sql(name, TemporaryRoleScope(relations), f"ALTER FUNCTION pg_temp.run(text, text) OWNER TO {name};")};
+{_build_create_role_sql(name, scope, f"ALTER FUNCTION pg_temp.run(text, text) OWNER TO {name};")};
 SET TRANSACTION READ ONLY;
 SELECT pg_temp.run({quote_literal(sql)}, {path})"""
     with client.connect(database, **settings) as connection:
