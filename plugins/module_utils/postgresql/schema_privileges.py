@@ -18,6 +18,7 @@ _PRIVILEGES = {
     # Reading a sequence requires SELECT, nextval() requires USAGE, and setval() requires UPDATE.
     "SEQUENCES": {"read": "SELECT", "write": "USAGE", "load": "UPDATE"},
 }
+_RELATION_KINDS = {"TABLES": "'r', 'p', 'v', 'm', 'f'", "SEQUENCES": "'S'"}
 _LEVELS = ("read", "write", "load")
 # Once such a table `c` is published, UPDATE and DELETE on it fail (PostgreSQL manual, "Publication").
 NO_REPLICA_IDENTITY = """c.relkind = 'r' AND c.relpersistence = 'p' AND c.relreplident <> 'f' AND NOT EXISTS (
@@ -82,8 +83,23 @@ def _build_grants(access: Mapping[str, Any], schema: str, owner: str) -> Iterato
         for level, right in rights.items():
             users = [user for other in _LEVELS[_LEVELS.index(level) :] for user in access.get(other) or ()]
             if right and users:
-                yield f"GRANT {right} ON ALL {kind} IN SCHEMA {schema} TO {_join_quoted_roles(users)}"
+                yield _build_missing_grants_sql(right, kind, schema, users)
                 yield f"ALTER DEFAULT PRIVILEGES FOR ROLE {owner} IN SCHEMA {schema} GRANT {right} ON {kind} TO {_join_quoted_roles(users)}"
+
+
+def _build_missing_grants_sql(right: str, kind: str, schema: str, users: Sequence[str]) -> str:
+    """Return a DO block with the effect of GRANT ON ALL TABLES, which would rewrite every table's catalog row in every run."""
+    roles = ", ".join(quote_literal(quote_identifier(user)) for user in users)
+    body = f"""DECLARE one regclass; BEGIN
+        FOR one IN SELECT DISTINCT c.oid
+          FROM pg_catalog.pg_class c, unnest(ARRAY[{roles}]) name, to_regrole(name) grantee, string_to_table('{right}', ', ') privilege
+          WHERE relnamespace = {quote_literal(schema)}::regnamespace AND relkind IN ({_RELATION_KINDS[kind]})
+            AND aclcontains(relacl, makeaclitem(grantee, relowner, privilege, false)) IS NOT TRUE
+        LOOP
+          EXECUTE format('GRANT {right} ON %s TO %s', one, {quote_literal(_join_quoted_roles(users))});
+        END LOOP;
+      END"""
+    return f"DO {quote_literal(body)}"
 
 
 def _build_create_tables_sql(schema: str, owner: str, sql: str) -> str:

@@ -3,6 +3,8 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 import psycopg
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.physical import (
@@ -10,6 +12,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.backup.physic
     temporary_instance,
 )
 from support.servers.postgresql import PostgresqlServer
+from support.servers.run_module import run_module
 
 TABLES = 2000
 CREATE_TABLES = f"""DO $$ BEGIN SET ROLE app; FOR number IN 1..{TABLES} LOOP
@@ -39,3 +42,19 @@ def test_drill_reads_the_extension_columns_of_all_tables(server: PostgresqlServe
     (check,) = extension_checks.check_extensions(instance, "postgres")
     assert (check.ok, check.detail) == (True, f"read {TABLES} columns and tables")
     server.wait(f"({scans}) = {TABLES}")
+
+
+def test_convergence_updates_only_the_tables_that_lack_a_privilege(server: PostgresqlServer) -> None:
+    options: dict[str, Any] = {"login_unix_socket": str(server.directory), "login_port": server.port}
+    options["databases"] = [
+        {"name": "postgres", "access": [{"schema": "public", "owner": "app", "write": ["reports"]}]}
+    ]
+    # A row that was updated keeps the transaction's ID in xmax, even after a rollback.
+    updated = "SELECT count(*) FROM pg_class WHERE relname ~ '^t[0-9]+$' AND xmax::text <> '0'"
+    assert run_module("postgresql_objects", options)["changed"]
+    server.query("VACUUM FULL pg_class")
+    assert not run_module("postgresql_objects", options)["changed"]
+    assert server.query(updated) == 0
+    server.query("REVOKE UPDATE ON t7 FROM reports")
+    assert run_module("postgresql_objects", options)["changed"]
+    assert server.query("SELECT has_table_privilege('reports', 't7', 'UPDATE')")
