@@ -416,6 +416,6 @@ def test_restore_accepts_dots_in_schemas_and_tables(shop: Shop, old: PostgresSer
     assert old.query(both, "copy") == [1, 2]
     old.query("""DROP SCHEMA "a.b" CASCADE; UPDATE a."b.c" SET id = 3""", "copy")
     restore(shop, into="copy", tables=('"a.b".c',))
-    assert old.query(both, "copy") == "1|3"
+    assert old.query(both, "copy") == [1, 3]
     restore(shop, into="copy", tables=('a."b.c"',), replace=True)
     assert old.query(both, "copy") == [1, 2]
