@@ -6,3 +6,4 @@ bugfixes:
   - backup role - a long line in a program's error output no longer hides the cause, such as a lock table that is too small for ``pg_dump``.
   - restore_drill playbook - a database with thousands of tables that use an extension's types no longer fails with ``out of shared memory``.
   - postgresql_objects - privileges are granted only on the tables that lack them. Each run used to rewrite the catalog row of every table.
+  - backup role - the progress of a physical backup now includes bundled files. With many small tables, it appeared to stop.

@@ -17,8 +17,8 @@ PGBACKREST_PROGRESS_OPTION = "--log-level-console=detail"
 # Report a stall after this many seconds without an update.
 STALL_SECONDS = 30
 # pgBackRest, for each file: `backup file /base/1/2 (8KB, 12.34%) checksum …` (log level detail; backupJobResult and
-# restoreJobResult in src/command of 2.44 to 2.57).
-_PGBACKREST_PROGRESS = re.compile(r"\(\S+, (?P<percent>\d+(?:\.\d+)?)%\)")
+# restoreJobResult in src/command of 2.44 to 2.57). For a small file, the size follows `bundle 79/215824, `.
+_PGBACKREST_PROGRESS = re.compile(r", (?P<percent>\d+(?:\.\d+)?)%\)")
 # Routine pgBackRest output at that level: `2026-11-26 04:12:43.511 P00   INFO: backup command begin …`.
 _PGBACKREST_ROUTINE_LINE = re.compile(r"^\S+ \S+ P\d+ +(INFO|DETAIL): ")
 # PostgreSQL tools with --progress: `12/60 MB (20%) computed`, `123/456 relations (26%)`, `1024/4096 kB (25%)`.

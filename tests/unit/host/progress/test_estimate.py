@@ -79,6 +79,10 @@ def test_any_numbers_can_be_summarized(work: OperationProgress) -> None:
     [
         ("2026-12-18 19:00:00.123 P01 DETAIL: backup file node1:/data/base/5/1249 (440KB, 6.94%) checksum 0a1b", 6.94),
         ("2026-12-18 19:00:00.123 P01 DETAIL: restore file /data/base/5/1249 (440KB, 100.00%) checksum 0a1b", 100.0),
+        (
+            "2027-01-05 19:52:52.401 P01 DETAIL: backup file /base/5/1 (bundle 79/215824, 8KB, 54.89%) checksum d2ec",
+            54.89,
+        ),
         (" 12/60 MB (20%) computed", 20.0),
         ("  23/292 relations (  7%),   92/1336 pages (  6%)", 6.0),
         ("2026-12-18 19:00:00.123 P00   INFO: backup command end: completed successfully (2302ms)", None),
