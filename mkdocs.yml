@@ -156,6 +156,7 @@ nav:
       - benchmarks/pools.md
       - benchmarks/recovery.md
       - benchmarks/runs.md
+      - benchmarks/tables.md
       - benchmarks/valkey.md
       - benchmarks/operations.md
   - Development:

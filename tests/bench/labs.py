@@ -30,12 +30,13 @@ SAMPLE = 1.0
 
 @dataclass(frozen=True)
 class Checkout:
-    """A checkout with a lab of its own. more: further sources of the inventory."""
+    """A checkout with a lab of its own. more: further sources of the inventory. inventory: its first source."""
 
     name: str
     directory: Path
     lab: str
     more: tuple[Path, ...] = ()
+    inventory: str = "inventories/lab"
 
     @property
     def environment(self) -> dict[str, str]:
@@ -63,7 +64,7 @@ class Checkout:
 
     def play(self, playbook: str, *arguments: str, **variables: str) -> str:
         """Run a playbook on the lab, as `make site` does. Parameters: playbook, its path in the checkout."""
-        sources = [f"--inventory={source}" for source in ("inventories/lab", *self.more)]
+        sources = [f"--inventory={source}" for source in (self.inventory, *self.more)]
         program = str(self.directory / ".venv/bin/ansible-playbook")
         return self.call(
             program, *sources, *arguments, playbook, ANSIBLE_CONFIG=str(self.directory / "ansible.cfg"), **variables
