@@ -33,6 +33,7 @@ from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils.errors import OperationError
 from ..module_utils.host.polling import poll
+from ..module_utils.pgbouncer.processes import connect_remote_console
 from ..module_utils.pgbouncer.remote_pools import CONSOLE_OPTIONS, PASSWORD_OPTION, TLS_OPTIONS, build_console_clients
 from ..module_utils.postgresql.admin_session import LOGIN_OPTIONS, AdminSession, open_admin_session
 from ..module_utils.postgresql.client import SqlError
@@ -65,11 +66,12 @@ def disconnect_clients(module: AnsibleModule, users: list[str]) -> None:
     """Disconnect the users from the pools. Clients that stay connected cannot run queries, so a failure is only a warning."""
     for name, pool in build_console_clients(module.params["pools"]).items():
         try:
-            with pool.connect("pgbouncer") as console:
-                for client in console.query("SHOW CLIENTS"):
-                    # PgBouncer 1.24 added both the ID and the command.
+            with connect_remote_console(pool) as console:
+                clients = [(process, row) for process in console.connections for row in process.query("SHOW CLIENTS")]
+                for process, client in clients:
+                    # PgBouncer 1.24 added both the command and the ID, which is unique only within a process.
                     if client["user"] in users and "id" in client:
-                        console.query(f"KILL_CLIENT {client['id']}")
+                        process.query(f"KILL_CLIENT {client['id']}")
         except SqlError as error:
             module.warn(
                 f"Clients may still be connected to PgBouncer on {name}, but cannot run queries: {error.reason}"

@@ -21,7 +21,7 @@ requirements:
   - psycopg2 or psycopg (3) on the host
 options:
   socket:
-    description: Path to PgBouncer's Unix socket.
+    description: Path to PgBouncer's Unix socket. If the C(pgbouncer) role runs several processes, the module returns their totals.
     type: path
     default: /run/postgresql/.s.PGSQL.6432
   user:

@@ -110,7 +110,7 @@ options:
         type: path
         default: /run/haproxy/admin.sock
   socket:
-    description: Path to PgBouncer's Unix socket.
+    description: Path to PgBouncer's Unix socket. If the C(pgbouncer) role runs several processes, the module acts on all of them.
     type: path
     default: /run/postgresql/.s.PGSQL.6432
   user:
@@ -341,7 +341,7 @@ def wait_for_connections_closed(params: dict[str, Any], names: list[str]) -> lis
     deadline = Deadline(params["wait"])
     for place, name in enumerate(names):
         with connect_console(params["socket"], params["user"], params["timeout"]) as console:
-            console.timeout = max(POLL_SECONDS, deadline.remaining)
+            console.set_timeout(max(POLL_SECONDS, deadline.remaining))
             try:
                 console.query(f"WAIT_CLOSE {quote_database(name)}")
             except QueryTimeoutError:

@@ -126,6 +126,7 @@ from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils.errors import OperationError
 from ..module_utils.module_runner import run_module
+from ..module_utils.pgbouncer.processes import Console, connect_remote_console, connect_to_each_process
 from ..module_utils.pgbouncer.remote_pools import CONSOLE_OPTIONS, TLS_OPTIONS, build_console_clients
 from ..module_utils.postgresql.admin_session import LOGIN_OPTIONS, connect_local
 from ..module_utils.postgresql.client import Connection, SqlError
@@ -140,11 +141,11 @@ class PgBouncerConsoles:
         self._clients = build_console_clients({**options, "password": None})
         self._consoles = {name: self._connect(name, options["passwords"]) for name in self._clients}
 
-    def _connect(self, name: str, passwords: list[str]) -> Connection:
+    def _connect(self, name: str, passwords: list[str]) -> Console:
         reason = ""
         for password in passwords:
             try:
-                return replace(self._clients[name], password=password).connect("pgbouncer")
+                return connect_remote_console(replace(self._clients[name], password=password))
             except SqlError as error:
                 reason = error.reason
         raise OperationError(f"PgBouncer on {name} cannot be reached, so nothing was changed: {reason}")
@@ -156,12 +157,13 @@ class PgBouncerConsoles:
 
     def list_pools(self, users: set[str]) -> list[tuple[str, str, str]]:
         """Return (PgBouncer host, database, user) for each pool belonging to these users."""
-        return [
+        pools = (
             (name, row["database"], row["user"])
             for name in self._consoles
             for row in self._run_command(name, "SHOW POOLS")
             if row["user"] in users and row["database"] != "pgbouncer"
-        ]
+        )
+        return list(dict.fromkeys(pools))
 
     def _run_command(self, name: str, command: str) -> list[dict[str, Any]]:
         try:
@@ -172,10 +174,12 @@ class PgBouncerConsoles:
             ) from error
 
     def refresh_credentials(self, pool: tuple[str, str, str], password: str) -> None:
-        """Log in to a pool, so that PgBouncer looks up the new password. Raises OperationError."""
+        """Log in to a pool in every process, so that each one looks up the new password. Raises OperationError."""
         host, database, user = pool
+        client = replace(self._clients[host], user=user, password=password)
         try:
-            replace(self._clients[host], user=user, password=password).connect(database).close()
+            for connection in connect_to_each_process(client, database, len(self._consoles[host].connections)):
+                connection.close()
         except SqlError as error:
             raise OperationError(
                 f"The password for {user} was changed, but logging in to {database} through PgBouncer on {host} failed: {error}",

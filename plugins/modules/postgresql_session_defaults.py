@@ -91,6 +91,7 @@ from typing import Any
 from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils.errors import OperationError
+from ..module_utils.pgbouncer.processes import Console, connect_remote_console
 from ..module_utils.pgbouncer.reconnect import recycle_server_connections
 from ..module_utils.pgbouncer.remote_pools import CONSOLE_OPTIONS, PASSWORD_OPTION, TLS_OPTIONS, build_console_clients
 from ..module_utils.postgresql.admin_session import LOGIN_OPTIONS, connect_local
@@ -152,18 +153,18 @@ def map_defaults_by_label(stored: Mapping[tuple[str, str], Mapping[str, str]]) -
     }
 
 
-def connect_to_pgbouncers(options: dict[str, Any]) -> dict[str, Connection]:
+def connect_to_pgbouncers(options: dict[str, Any]) -> dict[str, Console]:
     """Return the PgBouncer admin consoles by host name. Raises OperationError if an instance is unreachable."""
     consoles = {}
     for name, client in build_console_clients(options).items():
         try:
-            consoles[name] = client.connect("pgbouncer")
+            consoles[name] = connect_remote_console(client)
         except SqlError as error:
             raise OperationError(f"PgBouncer on {name} cannot be reached, so nothing was changed: {error}") from error
     return consoles
 
 
-def recycle_pool_connections(consoles: Mapping[str, Connection], databases: list[str]) -> list[str]:
+def recycle_pool_connections(consoles: Mapping[str, Console], databases: list[str]) -> list[str]:
     """Recycle the connections to the databases and return the affected pools. Raises OperationError."""
     renewed = []
     for host, console in consoles.items():

@@ -3,13 +3,17 @@
 
 from __future__ import annotations
 
+import glob
 import os
 import pwd
 import re
+from typing import Any
 
 from ..errors import OperationError
 from ..postgresql.client import Connection, SqlClient
+from .pause import is_not_paused_error
 from .pools import parse_databases, parse_pools, parse_server_connections
+from .processes import DIRECTORY_PREFIX, Console
 
 
 def _get_socket_owner(path: str) -> str:
@@ -24,20 +28,35 @@ def _get_socket_owner(path: str) -> str:
     return pwd.getpwuid(number).pw_name
 
 
-def connect_console(path: str, user: str, timeout: float) -> Connection:
-    """Connect to the console's socket as a system user, by default the socket's owner. Raises OperationError.
+def list_process_sockets(path: str) -> list[str]:
+    """Return the socket of each process, given the first one. A process that is down is listed too."""
+    directory, name = os.path.split(os.path.realpath(path))
+    others = sorted(glob.glob(f"{glob.escape(directory)}/{DIRECTORY_PREFIX}*"))
+    return [path, *(os.path.join(other, name) for other in others)]
 
-    The login `pgbouncer` needs no password if the client runs as PgBouncer's system user.
-    """
-    user = user or _get_socket_owner(path)
+
+def build_socket_client(path: str, user: str, **options: Any) -> SqlClient:
+    """Return a client for one process's socket. `options` are further fields of SqlClient. Raises OperationError."""
     # libpq derives the name of the socket from the port.
     directory, name = os.path.split(os.path.realpath(path))
     if not (port := re.fullmatch(r"\.s\.PGSQL\.(\d+)", name)):
         raise OperationError(f"Expected {path} to lead to a socket named .s.PGSQL.PORT, got {name}")
-    client = SqlClient(
-        directory, int(port[1]), "pgbouncer", settings=None, system_user=user, connect_timeout=timeout, timeout=timeout
-    )
+    return SqlClient(directory, int(port[1]), user, settings=None, **options)
+
+
+def connect_process_console(path: str, user: str, timeout: float) -> Connection:
+    """Connect to one process's console as a system user, by default the socket's owner. Raises OperationError.
+
+    The login `pgbouncer` needs no password if the client runs as PgBouncer's system user.
+    """
+    user = user or _get_socket_owner(path)
+    client = build_socket_client(path, "pgbouncer", system_user=user, connect_timeout=timeout, timeout=timeout)
     return client.connect("pgbouncer")
+
+
+def connect_console(path: str, user: str, timeout: float) -> Console:
+    """Connect to the consoles of all processes. Raises OperationError if any of them is unreachable."""
+    return Console([connect_process_console(one, user, timeout) for one in list_process_sockets(path)])
 
 
 def read_pool_status(path: str, user: str, timeout: float) -> dict[str, object]:
@@ -56,7 +75,7 @@ def read_pool_status(path: str, user: str, timeout: float) -> dict[str, object]:
 def list_draining_processes(path: str) -> list[int]:
     """Return the PIDs of old PgBouncer processes that are still draining clients after an update.
 
-    `path` is a symlink to the newest process's console socket. Each process has a sibling directory named after its PID.
+    `path` is a symlink to the newest process's console socket. Each main process has a sibling directory named after its PID.
     """
     if not os.path.islink(path):
         return []
@@ -69,8 +88,8 @@ def list_draining_processes(path: str) -> list[int]:
     )
 
 
-def is_paused(console: Connection) -> bool | None:
-    """Return whether PgBouncer is globally paused or pausing, or None if this cannot be determined. Raises OperationError.
+def is_paused(console: Console) -> bool | None:
+    """Return whether any process is globally paused or pausing, or None if this cannot be determined. Raises OperationError.
 
     PgBouncer 1.18 (Debian 12) has no SHOW STATE or equivalent.
     """
@@ -83,14 +102,14 @@ def is_paused(console: Connection) -> bool | None:
     return any(row["key"] == "paused" and row["value"] == "yes" for row in state)
 
 
-def resume_all_pools(console: Connection) -> bool:
+def resume_all_pools(console: Console) -> bool:
     """End a global pause, and return whether PgBouncer was paused. Raises OperationError."""
     if is_paused(console) is False:
         return False
     try:
         console.query("RESUME")
     except OperationError as error:
-        if "not paused" in str(error):
+        if is_not_paused_error(error):
             return False
         raise
     return True

@@ -80,6 +80,11 @@ def resume_databases(run_command: RunCommand, before: Iterable[str]) -> list[str
     return _resume_if_paused(run_command, sorted((list_paused_databases(listed) | hidden) - set(before)))
 
 
+def is_not_paused_error(error: Exception) -> bool:
+    """Return whether RESUME failed only because there was nothing to resume."""
+    return any(words in str(error) for words in ("not paused", "no such database"))
+
+
 def _resume_if_paused(run_command: RunCommand, names: Iterable[str]) -> list[str]:
     """Resume databases; return those that were paused."""
     resumed = []
@@ -87,7 +92,7 @@ def _resume_if_paused(run_command: RunCommand, names: Iterable[str]) -> list[str
         try:
             run_command(f"RESUME {quote_database(name)}")
         except OperationError as error:
-            if not any(words in str(error) for words in ("is not paused", "no such database")):
+            if not is_not_paused_error(error):
                 raise
             continue
         resumed.append(name)

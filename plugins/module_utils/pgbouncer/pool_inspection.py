@@ -14,10 +14,10 @@ from ..errors import OperationError
 from ..health import Finding
 from ..host.process import CommandRunner
 from ..postgresql import marten_projections
-from ..postgresql.client import Connection, SqlClient, SqlError, build_tls_parameters
+from ..postgresql.client import Connection, SqlError
 from ..postgresql.sql import quote_identifier
 from . import client_errors, session_leaks
-from .local_console import connect_console
+from .local_console import build_socket_client, connect_process_console, list_process_sockets
 from .pools import parse_pools
 
 CONNECT_SECONDS = 5
@@ -34,13 +34,10 @@ ARGUMENTS: dict[str, Any] = {
             "users": {"type": "dict", "required": True},
             # Parameters that PgBouncer tracks per client (track_extra_parameters).
             "tracked": {"type": "list", "elements": "str", "default": []},
-            "port": {"type": "int", "default": 6432},
             "socket": {"type": "path", "default": "/run/postgresql/.s.PGSQL.6432"},
             "user": {"type": "str", "default": ""},
-            # Maximum number of connections to inspect per pool.
+            # Maximum number of connections to inspect per pool and process.
             "most": {"type": "int", "default": 20},
-            "ca_cert": {"type": "path", "required": True},
-            "client_cert": {"type": "path", "required": True},
         },
     },
 }
@@ -82,10 +79,8 @@ def read_journal_entries(run: CommandRunner, options: Mapping[str, Any]) -> Iter
 
 @contextlib.contextmanager
 def reserve_server_connection(pools: dict[str, Any], database: str, user: str) -> Iterator[Connection]:
-    """Yield a connection whose open transaction pins one of the pool's server connections. Raises SqlError."""
-    client = SqlClient(
-        "127.0.0.1", pools["port"], user, pools["users"][user], build_tls_parameters(pools), settings=None
-    )
+    """Yield a connection whose open transaction pins a server connection of the process at pools["socket"]. Raises SqlError."""
+    client = build_socket_client(pools["socket"], user, password=pools["users"][user])
     with client.connect(database) as connection:
         connection.execute("BEGIN")
         try:
@@ -125,13 +120,19 @@ def find_stalled_marten_projections(pools: dict[str, Any], database: str, user: 
 
 def check_pooled_connections(host: str, pools: dict[str, Any]) -> Iterator[Finding]:
     """Yield findings for leaked session state and stalled projections, using the local pools. Raises OperationError."""
-    with connect_console(pools["socket"], pools["user"], CONNECT_SECONDS) as console:
-        found = parse_pools(console.query("SHOW POOLS"))
-    for database, user, count in session_leaks.list_inspectable_pools(found, pools["users"], pools["most"]):
+    # A TCP connection could reach a process that has no idle server connection, so each process is inspected through its socket.
+    idle: dict[tuple[str, str], list[tuple[dict[str, Any], int]]] = {}
+    for path in list_process_sockets(pools["socket"]):
+        with connect_process_console(path, pools["user"], CONNECT_SECONDS) as console:
+            found = parse_pools(console.query("SHOW POOLS"))
+        for database, user, count in session_leaks.list_inspectable_pools(found, pools["users"], pools["most"]):
+            idle.setdefault((database, user), []).append(({**pools, "socket": path}, count))
+    for (database, user), processes in idle.items():
         where = f"{host}, pool {database}, user {user}"
         try:
-            yield from session_leaks.build_leak_findings(where, read_session_states(pools, database, user, count))
-            yield from find_stalled_marten_projections(pools, database, user, where)
+            states = [state for one, count in processes for state in read_session_states(one, database, user, count)]
+            yield from session_leaks.build_leak_findings(where, states)
+            yield from find_stalled_marten_projections(processes[0][0], database, user, where)
         except SqlError as error:
             yield Finding(
                 "pool_settings",

@@ -13,8 +13,9 @@ Row: TypeAlias = Mapping[str, Any]
 
 
 def parse_pools(rows: Iterable[Row]) -> list[dict[str, Any]]:
-    """Return the pools, excluding the admin console."""
-    return [_parse_pool(row) for row in rows if row["database"] != "pgbouncer"]
+    """Return the pools with the totals of all processes, excluding the admin console."""
+    pools = (_parse_pool(row) for row in rows if row["database"] != "pgbouncer")
+    return _merge_processes(pools, ("database", "user"))
 
 
 def _parse_pool(row: Row) -> dict[str, Any]:
@@ -31,8 +32,8 @@ def _parse_pool(row: Row) -> dict[str, Any]:
 
 
 def parse_databases(rows: Iterable[Row]) -> list[dict[str, Any]]:
-    """Return the databases, excluding the admin console."""
-    return [_parse_database(row) for row in rows if row["name"] != "pgbouncer"]
+    """Return the databases with the totals of all processes, excluding the admin console."""
+    return _merge_processes((_parse_database(row) for row in rows if row["name"] != "pgbouncer"), ("name",))
 
 
 def _parse_database(row: Row) -> dict[str, Any]:
@@ -62,6 +63,19 @@ def parse_server_connections(
         }
         for row in servers
     ]
+
+
+def _merge_processes(entries: Iterable[dict[str, Any]], keys: tuple[str, ...]) -> list[dict[str, Any]]:
+    """Combine the entries that have the same keys. Counts are added up, and flags and durations take the highest value."""
+    merged: dict[tuple[str, ...], dict[str, Any]] = {}
+    for entry in entries:
+        total = merged.setdefault(tuple(entry[key] for key in keys), entry)
+        for name, value in entry.items() if total is not entry else ():
+            if isinstance(value, bool | float):
+                total[name] = max(total[name], value)
+            elif isinstance(value, int):
+                total[name] += value
+    return list(merged.values())
 
 
 def _to_int(value: Any) -> int:

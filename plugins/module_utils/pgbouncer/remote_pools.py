@@ -15,8 +15,9 @@ from typing import Any
 
 from ..errors import OperationError
 from ..host.polling import Deadline
-from ..postgresql.client import Connection, SqlClient, SqlError, build_tls_parameters
-from .pause import CONSOLE, list_paused_databases, pause_all_pools, resume_databases
+from ..postgresql.client import SqlClient, SqlError, build_tls_parameters
+from .pause import is_not_paused_error, list_paused_databases, pause_all_pools, resume_databases
+from .processes import Console, connect_remote_console
 
 # Suboptions of the modules' `pools` option.
 CONSOLE_OPTIONS = {
@@ -61,9 +62,9 @@ class RemotePools:
         }
         self.killed_databases: dict[str, tuple[str, ...]] = {}
 
-    def _connect(self, name: str) -> Connection:
+    def _connect(self, name: str) -> Console:
         try:
-            return self._clients[name].connect(CONSOLE)
+            return connect_remote_console(self._clients[name])
         except SqlError as error:
             raise OperationError(f"Cannot connect to PgBouncer on {name}: {error}") from error
 
@@ -114,23 +115,23 @@ class RemotePools:
         problems = []
         try:
             if renew:
-                console.execute("RECONNECT")
+                console.query("RECONNECT")
             resume_databases(console.query, self._before[name])
         except SqlError as error:
             problems.append(f"{name}: {error.reason}")
         try:
-            console.execute("RESUME")
+            console.query("RESUME")
         except SqlError as error:
             # It is not an error if PgBouncer has already resumed.
-            if "not paused" not in str(error):
+            if not is_not_paused_error(error):
                 problems.append(f"{name}: {error.reason}")
         return problems
 
 
 class _PauseThread(threading.Thread):
-    """A thread that pauses one PgBouncer instance and finishes once its transactions have drained."""
+    """A thread that pauses one host's PgBouncer processes and finishes once its transactions have drained."""
 
-    def __init__(self, console: Connection) -> None:
+    def __init__(self, console: Console) -> None:
         super().__init__(daemon=True)
         self._console = console
         self._error = ""

@@ -84,6 +84,11 @@ class Connection:
     def __exit__(self, *_exception: object) -> None:
         self.close()
 
+    @property
+    def backend_pid(self) -> int:
+        """The process ID that the server reported at login."""
+        return int(self._handle.info.backend_pid)
+
     def close(self) -> None:
         """Close the connection."""
         self._handle.close()

@@ -33,9 +33,7 @@ def build_plan_section(cluster: Cluster, host: ClusterHost) -> Section:
         pools = {
             "users": patroni.build_user_password_refs(host),
             "tracked": settings.pgbouncer_track_extra_parameters,
-            "port": host.ports["pgbouncer"],
             "socket": host.pgbouncer_socket,
-            **host.build_tls_options("pgbouncer"),
         }
         units = [SERVICES[name].unit for name in ("patroni", "pgbouncer") if SERVICES[name].is_enabled(host)]
         queries["clients"] = {"units": units, "pools": pools if host.is_in_group("balancer") else None}

@@ -11,7 +11,6 @@ from __future__ import annotations
 import itertools
 import os
 import signal
-import socket
 import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -22,6 +21,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.haproxy.runti
 from ansible_collections.holdfast.persistence.plugins.module_utils.haproxy.stats import list_up_servers, parse_stats
 from ansible_collections.holdfast.persistence.plugins.module_utils.host.agents.json_files import read_json, write_json
 from ansible_collections.holdfast.persistence.plugins.module_utils.host.polling import Deadline
+from ansible_collections.holdfast.persistence.plugins.module_utils.host.systemd.notify import notify_ready
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.rest import PatroniClient, PatroniError
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.auto_resume import (
     CONFIG_PATH,
@@ -34,7 +34,9 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.aut
 )
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.local_console import (
     connect_console,
+    connect_process_console,
     is_paused,
+    list_process_sockets,
     resume_all_pools,
 )
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.pause import (
@@ -43,6 +45,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.pau
     resume_databases,
 )
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.pools import parse_pools
+from ansible_collections.holdfast.persistence.plugins.module_utils.pgbouncer.processes import Console
 
 POLL_SECONDS = 0.1
 ARMED_POLL_SECONDS = 0.05
@@ -52,17 +55,13 @@ stop_requested = threading.Event()
 
 
 def publish_report(report: dict[str, Any]) -> None:
-    """Write the report, then notify systemd that the unit is ready (sd_notify(3))."""
+    """Write the report, then notify systemd that the unit is ready."""
     write_json(REPORT_PATH, report)
-    address = os.environ.get("NOTIFY_SOCKET", "")
-    if address:
-        with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as notify:
-            notify.connect(address.replace("@", "\0", 1))
-            notify.sendall(b"READY=1")
+    notify_ready()
 
 
 class LocalPools:
-    """The local PgBouncer instance. Methods raise OperationError."""
+    """The local PgBouncer processes. Methods raise OperationError."""
 
     def __init__(self, config: dict[str, Any]) -> None:
         self._socket, self._user = config["socket"], config["user"]
@@ -86,7 +85,7 @@ class LocalPools:
         with connect_console(self._socket, self._user, seconds) as console:
 
             def run_command(command: str) -> list[dict[str, Any]]:
-                console.timeout = max(POLL_SECONDS, deadline.remaining)
+                console.set_timeout(max(POLL_SECONDS, deadline.remaining))
                 return console.query(command)
 
             if ended := pause_all_pools(run_command):
@@ -102,10 +101,21 @@ class LocalPools:
         return False
 
     def resume(self, before: list[str]) -> bool:
-        """Resume all databases except those in `before`, and return whether anything was resumed."""
-        with connect_console(self._socket, self._user, RESPONSE_SECONDS) as console:
-            single = resume_databases(console.query, before)
-            return resume_all_pools(console) or bool(single)
+        """Resume all databases except those in `before`, and return whether anything was resumed.
+
+        The processes are resumed separately, so that a failed one does not leave the others paused.
+        """
+        resumed, errors = False, []
+        for path in list_process_sockets(self._socket):
+            try:
+                with Console([connect_process_console(path, self._user, RESPONSE_SECONDS)]) as console:
+                    resumed |= bool(resume_databases(console.query, before))
+                    resumed |= resume_all_pools(console)
+            except OperationError as error:
+                errors.append(error)
+        if errors:
+            raise errors[0]
+        return resumed
 
     def describe_busy_pools(self) -> str:
         """Describe the non-session pools that still have active server connections."""

@@ -26,15 +26,12 @@ GRANT SELECT ON ALL TABLES IN SCHEMA events TO store_daemon;
 """
 
 
-@pytest.fixture(autouse=True)
-def _without_tls(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The test server has neither PgBouncer nor TLS."""
-    monkeypatch.setattr(pool_inspection, "build_tls_parameters", lambda _options: {})
-
-
 def inspect(server: EventStoreServer, user: str, *declared: str) -> list[str]:
     """Return the findings for the pool of `user`. `declared` names the other users in the inventory."""
-    pools = {"port": server.port, "users": dict.fromkeys((user, *declared), ""), "ca_cert": "", "client_cert": ""}
+    pools = {
+        "socket": f"{server.database.directory}/.s.PGSQL.{server.port}",
+        "users": dict.fromkeys((user, *declared), ""),
+    }
     pool_inspection.read_session_states({**pools, "tracked": []}, "projected", user, 1)
     return [
         one.found.partition(",")[0]

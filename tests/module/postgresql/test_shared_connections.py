@@ -108,10 +108,7 @@ def test_only_the_owner_can_request_a_renewal(tier, bouncer):
 def test_leaked_session_state_is_reported(tier):
     # The other modes close cursors.
     bouncer = tier.start_pgbouncer("trixie", {"pgbouncer_isolation": "fast"})
-    pools = {
-        "users": {OWNER: OWNER}, "port": bouncer.port, "socket": bouncer.socket, "user": USER,
-        "ca_cert": str(tier.certificates.ca), "client_cert": str(tier.certificates.pem),
-    }  # fmt: skip
+    pools = {"users": {OWNER: OWNER}, "socket": bouncer.socket, "user": USER}
 
     def left() -> list[str]:
         asked = {"clients": {"candidates": [{}], "options": {"pools": pools}}}

@@ -40,3 +40,17 @@ def test_databases_exclude_the_console():
             "pool_size": 20,
         }
     ]
+
+
+def test_pools_of_several_processes_are_combined():
+    rows = [POOL, {**POOL, "user": "other"}, {**POOL, "cl_active": 2, "maxwait": 3}]
+    combined, other = pools.parse_pools(rows)
+    assert (combined["clients_active"], combined["servers_idle"], combined["longest_wait"]) == (10, 8, 3.5)
+    assert (other["user"], other["clients_active"]) == ("other", 8)
+
+
+def test_database_is_paused_if_any_process_has_paused_it():
+    row = {"name": "a", "host": None, "port": 1, "paused": 0, "disabled": 0, "current_connections": 2, "pool_size": 5}
+    (database,) = pools.parse_databases([row, {**row, "paused": 1}, {**row, "paused": 1}, row])
+    assert database["paused"] is True
+    assert (database["connections"], database["pool_size"]) == (8, 20)

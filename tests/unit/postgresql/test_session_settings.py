@@ -24,7 +24,6 @@ EXCEPTIONS = {
     # The safe settings are omitted for PgBouncer, which rejects them. It admits only applications and its console users.
     "no settings: local_console.py",
     "no settings: remote_pools.py",
-    "no settings: pool_inspection.py",
     "no settings: endpoint_check.py",
     "no settings: workload.py",
     # This reads the server's settings as an unprivileged user, with qualified names.

@@ -334,7 +334,7 @@ def _check_pgbouncer_pools(pools: Iterable[StatusData]) -> Iterator[Finding]:
                 f"{line['balancer']}, database {database}",
                 "paused",
                 "not paused",
-                "Run RESUME in the PgBouncer admin console, unless a switchover is in progress.",
+                "Run RESUME in the admin console of each PgBouncer process, unless a switchover is in progress.",
             )
 
 
