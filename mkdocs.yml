@@ -49,6 +49,7 @@ nav:
           - connecting.md
           - endpoints.md
           - reconnect_pools.md
+          - pgbouncer_processes.md
       - Monitor:
           - status.md
           - check.md

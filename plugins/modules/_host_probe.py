@@ -436,6 +436,7 @@ def inspect_managed_resources(tls_dir, watchdog_device):
     owner = os.stat(key).st_uid if os.path.exists(key) else -1
     status = read_text("/var/lib/dpkg/status")
     rules = read_config("holdfast/firewall.nft")
+    drop_in = read_config("systemd/system/pgbouncer.service.d/holdfast.conf")
     packages = facts.parse_installed_packages(status)
     return {
         "packages": list(packages),
@@ -445,6 +446,7 @@ def inspect_managed_resources(tls_dir, watchdog_device):
         "users": [name for name in ("pgbouncer", "holdfast-backup") if find_user_id(name) is not None],
         "files": sorted(path for pattern in MARKERS for path in glob.glob(os.path.join(ETC, pattern))),
         "pgbouncer_user": next((name for name in ("postgres", "pgbouncer") if find_user_id(name) == owner), ""),
+        "has_single_pgbouncer": bool(drop_in) and "PGBOUNCER_PROCESSES" not in drop_in,
         "closed_ports": "policy accept" in rules or "stay closed without host_firewall" in rules,
         # The unit stays active if someone changes the rules in the kernel.
         "rules_drifted": bool(rules)

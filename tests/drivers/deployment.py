@@ -13,6 +13,7 @@ import pathlib
 import shutil
 import signal
 import subprocess
+import sys
 import tempfile
 import time
 from collections.abc import Callable
@@ -36,6 +37,10 @@ from support.servers.postgresql import (
 from support.servers.postgresql_releases import create_wrappers, unpack
 
 ROOT = pathlib.Path(__file__).parents[2]
+# Runs pgbouncer-supervisor from the checkout.
+SUPERVISOR = (
+    f"import runpy, sys; sys.exit(runpy.run_path('{ROOT}/roles/pgbouncer/files/pgbouncer_supervisor.py')['main']())"
+)
 # Application users. Each password equals the user name.
 OWNER, OTHER = "app", "other"
 DATABASE = "orderdb"
@@ -72,10 +77,13 @@ def wait_for(condition: Callable[[], bool], what: Callable[[], str], seconds: fl
 
 
 class PgBouncer:
-    """A Debian release's PgBouncer, configured from the role's templates with the given variables."""
+    """A Debian release's PgBouncer, configured from the role's templates with the given variables.
+
+    If they ask for several processes, `process` is the role's supervisor.
+    """
 
     def __init__(self, tier: Deployment, suite: str, variables: dict[str, Any], settings: dict[str, str]) -> None:
-        self._tier = tier
+        self._tier, self._count = tier, variables.get("pgbouncer_processes", 1)
         self.directory = pathlib.Path(tempfile.mkdtemp(prefix="pool-", dir=tier.directory))
         self._render(suite, variables, settings)
         for name in ("ca.crt", "both-ca.crt"):
@@ -86,13 +94,22 @@ class PgBouncer:
         )
         for path in (self.directory, *self.directory.iterdir()):
             shutil.chown(path, USER)
-        with (self.directory / "log").open("w") as log:
-            self.process = subprocess.Popen(
-                [unpack(suite, "pgbouncer") / "run/pgbouncer", self.directory / "pgbouncer.ini"],
-                stdout=log, stderr=log, user=USER if os.geteuid() == 0 else None, cwd="/",
-            )  # fmt: skip
+        self.process = self._start([unpack(suite, "pgbouncer") / "run/pgbouncer", self.directory / "pgbouncer.ini"])
         self._last_message = ""
-        wait_for(self._is_responding, lambda: f"PgBouncer of {suite} answers: {self._last_message}")
+        wait_for(self.is_responding, lambda: f"PgBouncer of {suite} answers: {self._last_message}")
+
+    def _start(self, command: list[pathlib.Path]) -> subprocess.Popen[bytes]:
+        with (self.directory / "log").open("w") as log:
+            if self._count == 1:
+                return subprocess.Popen(
+                    command, stdout=log, stderr=log, user=USER if os.geteuid() == 0 else None, cwd="/"
+                )
+            # USER may be unable to read the checkout. PgBouncer therefore changes its user itself, and needs writable directories.
+            variables = {"PGBOUNCER_PROCESSES": str(self._count), "PGBOUNCER_PORT": str(self.port)}
+            return subprocess.Popen(
+                [sys.executable, "-c", SUPERVISOR, *command], stdout=log, stderr=log, cwd="/", umask=0,
+                env={**os.environ, **variables, "PYTHONPATH": str(ROOT / ".link")},
+            )  # fmt: skip
 
     def _render(self, suite: str, variables: dict[str, Any], settings: dict[str, str]) -> None:
         ports = {
@@ -106,11 +123,14 @@ class PgBouncer:
         # Pick the port after the slow rendering step, or another instance could bind it first and receive our clients (so_reuseport).
         (self.port,) = free_ports(1)
         own = {"listen_port": self.port, "so_reuseport": 0, "unix_socket_dir": self.directory, **settings}
+        if self._count > 1:
+            own |= {"so_reuseport": 1, **({"user": USER} if os.geteuid() == 0 else {})}
         # Later settings override earlier ones.
         lines = [f"{key} = {value}" for key, value in own.items()]
         path.write_text("\n".join([text, *lines, ""]))
 
-    def _is_responding(self) -> bool:
+    def is_responding(self) -> bool:
+        """Return whether every process responds on its console."""
         assert self.process.poll() is None, (self.directory / "log").read_text()
         try:
             self.console("SHOW VERSION")
@@ -120,10 +140,18 @@ class PgBouncer:
         return True
 
     def console(self, command: str) -> list[dict[str, Any]]:
-        """Run an admin console command and return its rows."""
-        with psycopg.connect(
-            **self._tier.access(self.port, "pgbouncer", "pgbouncer_console"), autocommit=True, prepare_threshold=None
-        ) as connection:
+        """Run an admin console command in one process after another, and return their rows."""
+        return [row for directory in self.socket_directories for row in self.query_process(directory, command)]
+
+    @property
+    def socket_directories(self) -> list[pathlib.Path]:
+        """The directory of each process's Unix socket."""
+        return [self.directory, *(self.directory / f"process-{number}" for number in range(2, self._count + 1))]
+
+    def query_process(self, directory: pathlib.Path, command: str) -> list[dict[str, Any]]:
+        """Run an admin console command in the process whose socket is in a directory."""
+        access = {**self._tier.access(self.port, "pgbouncer", "pgbouncer_console"), "host": str(directory)}
+        with psycopg.connect(**access, autocommit=True, prepare_threshold=None) as connection:
             # The admin console supports only the simple query protocol.
             cursor = psycopg.ClientCursor(connection, row_factory=psycopg.rows.dict_row)
             cursor.execute(command.encode())
@@ -137,7 +165,7 @@ class PgBouncer:
     def close(self) -> None:
         """Kill PgBouncer."""
         # PgBouncer 1.18 has no handler for SIGQUIT, which the background jobs of a shell script ignore.
-        self.process.kill()
+        self.process.send_signal(signal.SIGKILL if self._count == 1 else signal.SIGQUIT)
         self.process.wait(timeout=20)
 
 

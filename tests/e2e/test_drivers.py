@@ -36,10 +36,13 @@ def all_drivers(tier: Deployment) -> list[catalog.Driver]:
     return catalog.list_drivers(catalog.convert_key_to_der(tier.certificates.pem))
 
 
+@pytest.mark.parametrize("processes", [1, 4])
 def test_no_wrong_rows_on_any_pool_and_no_errors_on_the_documented_pool(
-    tier: Deployment, all_drivers: list[catalog.Driver]
+    tier: Deployment, all_drivers: list[catalog.Driver], processes: int
 ) -> None:
-    bouncer = tier.start_pgbouncer(report.SUITE, {})
+    # All of a driver's sessions may reach the same process, so each process gets a session pool of the default size.
+    sessions = dict.fromkeys(("pgbouncer_session_pool_size", "pgbouncer_session_max_connections"), 10 * processes)
+    bouncer = tier.start_pgbouncer(report.SUITE, {"pgbouncer_processes": processes, **sessions})
     results = {driver.name: report.measure_driver(tier, bouncer, driver, STATEMENTS) for driver in all_drivers}
     assert report.find_problems({"drivers": results}) == []
     assert [name for name, entry in results.items() if not entry[entry["pool"]]["checks"]["read"]["right"]] == []

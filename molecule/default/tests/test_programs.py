@@ -22,6 +22,7 @@ ON_MONITORED = {"holdfast-check", "holdfast-metrics"}
 ON_CONVERGED = ON_POSTGRESQL | {
     "pgbouncer-hold",
     "pgbouncer-reload",
+    "pgbouncer-supervisor",
     "pgbouncer-renew",
     "valkey-respread",
     "valkey-yield",

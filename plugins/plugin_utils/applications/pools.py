@@ -7,7 +7,7 @@ Sources for options and name parsing: PgBouncer's manual, "Section [databases]";
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from ...module_utils.postgresql.sql import quote_literal
@@ -38,6 +38,11 @@ class Pool:
     def is_session_pool(self, default: str) -> bool:
         """Return whether the entry uses session pooling, given the default pool mode."""
         return bool(self.options.get("pool_mode", default) == "session")
+
+    def divide_limits(self, processes: int) -> Pool:
+        """Return the entry for one of several processes. Rounding down keeps their total within each limit."""
+        shares = {name: int(value) // processes for name, value in self.options.items() if name != "pool_mode"}
+        return replace(self, options={**self.options, **shares})
 
 
 def list_pools(

@@ -18,6 +18,12 @@ LIBRARY = "/usr/local/lib/holdfast/pgbouncer"
 # manual, "Extended Query"). A client that relies on either gets an error instead of another client's rows.
 RESET_QUERIES = {"checked": "CLOSE ALL", "clean": "DISCARD ALL"}
 TARGETS = ("read_write", "read_only", "synchronous")
+# Peering exists since 1.19, but its cancel keys have had their current format only since this version.
+PEERING_VERSION = "1.21"
+_CORES_PER_PROCESS = 4
+_MAX_DEFAULT_PROCESSES = 8
+# Clients are assigned to processes at random. With smaller shares, they often wait in one process while another has idle connections.
+RECOMMENDED_SHARE = 5
 # A server accepts writes only if Patroni's response has status 200 and matches this pattern.
 PRIMARY_BODY = r'"\"postmaster_start_time\".*\"role\": *\"(primary|master)\""'
 
@@ -34,6 +40,57 @@ def build_route_check_options(cluster: Cluster, host: ClusterHost) -> Section:
 
 def _map_haproxy_ports(host: ClusterHost) -> dict[str, int]:
     return {target: host.ports[f"haproxy_{target}"] for target in TARGETS}
+
+
+def map_connection_limits(host: ClusterHost) -> dict[str, int]:
+    """Return the limits of which every process needs a share, by variable. 0 means unlimited, so such limits are omitted."""
+    settings = host.settings
+    limits = {f"pgbouncer_{name}": value for name, value in _map_global_limits(host).items()}
+    if settings.pgbouncer_session_databases:
+        limits["pgbouncer_session_pool_size"] = settings.pgbouncer_session_pool_size
+        limits["pgbouncer_session_max_connections"] = settings.pgbouncer_session_max_connections
+    for pool in settings.declared_objects.pools:
+        limits[f"pool_size of the pool {pool['name']}"] = int(pool.get("pool_size") or 0)
+        limits[f"max_connections of the pool {pool['name']}"] = int(pool.get("max_connections") or 0)
+    return {name: limit for name, limit in limits.items() if limit > 0}
+
+
+def _map_global_limits(host: ClusterHost) -> dict[str, int]:
+    settings = host.settings
+    return {
+        "max_client_connections": settings.pgbouncer_max_client_connections,
+        "max_user_client_connections": settings.pgbouncer_max_user_client_connections,
+        "default_pool_size": settings.pgbouncer_default_pool_size,
+        "max_database_connections": settings.pgbouncer_max_database_connections,
+        "max_user_connections": settings.pgbouncer_max_user_connections,
+    }
+
+
+def list_declared_session_pools(host: ClusterHost) -> list[str]:
+    """Return the session pools other than the NAME_session aliases. They are often sized for an exact number of clients."""
+    entries = [*pools.list_pools(host.settings.declared_objects.pools), pools.Pool(pools.ANY, "")]
+    return [entry.name for entry in entries if entry.is_session_pool(host.settings.pgbouncer_pool_mode)]
+
+
+def has_pgbouncer_peering(host: ClusterHost) -> bool:
+    """Return whether a probed host's PgBouncer can forward cancel requests to another process."""
+    return is_version_at_least(host.platform.versions["pgbouncer"], PEERING_VERSION)
+
+
+def count_pgbouncer_processes(host: ClusterHost) -> int:
+    """Return the number of PgBouncer processes on a balancer.
+
+    By default, a single process is kept, because dividing its pools could leave an existing application's sessions waiting.
+    """
+    if host.settings.pgbouncer_processes > 0:
+        return host.settings.pgbouncer_processes
+    facts = host.facts
+    if not facts or facts.has_single_pgbouncer or not host.is_platform_known:
+        return 1
+    if not has_pgbouncer_peering(host) or list_declared_session_pools(host):
+        return 1
+    shares = (limit // RECOMMENDED_SHARE for limit in map_connection_limits(host).values())
+    return max(1, min(facts.cpus // _CORES_PER_PROCESS, _MAX_DEFAULT_PROCESSES, *shares))
 
 
 def build_pgbouncer_section(cluster: Cluster, host: ClusterHost) -> Section:
@@ -59,6 +116,13 @@ def build_pgbouncer_section(cluster: Cluster, host: ClusterHost) -> Section:
         settings.pgbouncer_session_databases,
         session,
     )
+    processes = count_pgbouncer_processes(host)
+    entries = [entry.divide_limits(processes) for entry in entries]
+    totals = {
+        **_map_global_limits(host),
+        "min_pool_size": settings.pgbouncer_min_pool_size,
+        "reserve_pool_size": settings.pgbouncer_reserve_pool_size,
+    }
     shared = {"server_lifetime": settings.pgbouncer_server_lifetime} if isolation["transaction_lifetime"] else {}
     peers = {**cluster.map_host_addresses(host, "postgresql"), **cluster.map_host_addresses(host, "balancer")}
     admins = ["127.0.0.1", "::1", *peers.values()]
@@ -76,6 +140,8 @@ def build_pgbouncer_section(cluster: Cluster, host: ClusterHost) -> Section:
         **common,
         **isolation,
         "user": user,
+        "processes": processes,
+        "shares": {name: total // processes for name, total in totals.items()},
         "version": host.platform.versions["pgbouncer"],
         "lines": pools.render_databases_section(
             entries, _map_haproxy_ports(host), shared, settings.pgbouncer_pool_mode
@@ -90,6 +156,7 @@ def build_pgbouncer_section(cluster: Cluster, host: ClusterHost) -> Section:
             define_helper(host, "pgbouncer-hold"),
             # ExecReload calls this path. Changing it would change the drop-in, and so restart PgBouncer.
             define_helper(host, "pgbouncer-reload", command=f"{LIBRARY}/pgbouncer-reload"),
+            define_helper(host, "pgbouncer-supervisor"),
             define_helper(host, "pgbouncer-renew", user=user, files=[drop_in], settings=renew),
         ],
     }

@@ -143,6 +143,7 @@ class HostFacts:
     users: Sequence[str] = ()
     files: Sequence[str] = ()
     pgbouncer_user: str = ""
+    has_single_pgbouncer: bool = False
     tuning: Document = field(default_factory=dict)
     is_recovering: bool = False
 

@@ -49,6 +49,7 @@ class PoolEntry(NamedEntry, total=False):
 
     database: str
     target: str
+    pool_size: int
     max_connections: int
 
 

@@ -148,7 +148,7 @@ SERVICES = {
     "pgbouncer": Service(
         ("balancer",), process="pgbouncer", certificate="pgbouncer", user="pgbouncer", is_user_packaged=False,
         unit="pgbouncer.service", list_directories=lambda _host: [], is_oom_protected=True,
-        helpers=("pgbouncer-hold", "pgbouncer-reload"),
+        helpers=("pgbouncer-hold", "pgbouncer-reload", "pgbouncer-supervisor"),
         ports=(PortDefinition("pgbouncer", FirewallScope.CLIENTS, "PgBouncer"),),
     ),
     "pgbouncer-renew": Service(("balancer",), unit="pgbouncer-renew.service", helpers=("pgbouncer-renew",)),

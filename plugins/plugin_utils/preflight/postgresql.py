@@ -5,12 +5,14 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
+from functools import partial
 
 from ...module_utils import reserved_users
 from ...module_utils.formatting import format_count
 from ..applications.pools import SESSION_SUFFIX, list_pools
 from ..grammar.definitions import NETWORK, split_hba_line
 from ..grammar.matching import find_violations
+from ..model import balancer
 from ..model.cluster import Cluster, ClusterHost, get_entry_names
 from .rule import Problem, host_rule, rule
 
@@ -20,6 +22,7 @@ _RESERVED_DATABASES = {"pgbouncer": "the PgBouncer admin console", "postgres": "
 # Connections reserved for Patroni, password lookups, checks and backups, in addition to superuser_reserved_connections.
 _INTERNAL_CONNECTIONS = 15
 _SUPERUSER_RESERVED = 3
+_MAX_PROCESSES = 64
 _HBA_METHODS = frozenset(
     [
         "trust",
@@ -157,6 +160,39 @@ def _is_wildcard_hba_address(words: list[str]) -> bool:
     return len(words) > 3 and words[3] in {"all", "0.0.0.0/0", "::/0"}
 
 
+@host_rule("pool_processes", "pool_shares", groups=["balancer"])
+def check_pgbouncer_processes(host: ClusterHost) -> Iterator[Problem]:
+    """Reject a process count that PgBouncer does not support, or that leaves a process no share of a limit."""
+    if (count := host.settings.pgbouncer_processes) in (0, 1):
+        return
+    limits = balancer.map_connection_limits(host)
+    report = partial(Problem, rule="pool_processes", subject="pgbouncer_processes", found=str(count))
+    if not 0 < count <= _MAX_PROCESSES:
+        yield report(allowed=f"0 to {_MAX_PROCESSES}", remedy="Use 0 to derive the count from the cores.")
+    elif host.facts and host.is_platform_known and not balancer.has_pgbouncer_peering(host):
+        yield report(
+            allowed=f"1, because PgBouncer {host.platform.versions['pgbouncer']} would lose cancel requests between processes",
+            remedy=f"Remove the variable, or use a release with PgBouncer {balancer.PEERING_VERSION} or later, such as Debian 13.",
+        )
+    # PgBouncer would read a share of 0 as unlimited.
+    elif small := {name: limit for name, limit in limits.items() if limit < count}:
+        yield report(
+            allowed=f"at most {min(small.values())}, because every process needs a share of each connection limit",
+            remedy=f"Run fewer processes, or raise these limits to at least {count}: {', '.join(small)}.",
+        )
+    elif names := [
+        *(name for name, limit in limits.items() if limit < count * balancer.RECOMMENDED_SHARE),
+        *(f"the session pool {name}" for name in balancer.list_declared_session_pools(host)),
+    ]:
+        yield report(
+            rule="pool_shares",
+            found=f"{count}, so clients may wait in one process before these limits are reached: {', '.join(names)}",
+            allowed=f"at least {balancer.RECOMMENDED_SHARE} connections per process, and spare connections in session pools",
+            remedy="Raise these limits, or run fewer processes.",
+            warning=True,
+        )
+
+
 @rule("pool_size", "pool_sizes")
 def check_pool_sizes(cluster: Cluster) -> Iterator[Problem]:
     """Compare the combined connection limits of all PgBouncer instances with max_connections."""
@@ -165,10 +201,12 @@ def check_pool_sizes(cluster: Cluster) -> Iterator[Problem]:
     if not balancers or not servers:
         return
     taken = servers[0].settings.patroni_max_connections
-    free = taken - _SUPERUSER_RESERVED - _INTERNAL_CONNECTIONS
+    # Each additional process has its own connection for password lookups.
+    lookups = sum(balancer.count_pgbouncer_processes(host) - 1 for host in balancers)
+    free = taken - _SUPERUSER_RESERVED - _INTERNAL_CONNECTIONS - lookups
     pools = {host.name: _count_pool_connections(host) for host in balancers}
     largest, everything = map(sum, zip(*pools.values(), strict=True))
-    what = f"max_connections {taken} minus {_SUPERUSER_RESERVED + _INTERNAL_CONNECTIONS} for Patroni, checks and administration"
+    what = f"max_connections {taken} minus {taken - free} for Patroni, checks and administration"
     if largest > free:
         yield Problem(
             rule="pool_size",

@@ -4,6 +4,7 @@ pgbouncer_listen_address: "*"
 pgbouncer_client_certificates: true
 pgbouncer_admin_users: []
 pgbouncer_stats_users: []
+pgbouncer_processes: 0
 
 # Pools.
 pgbouncer_databases: []

@@ -30,6 +30,15 @@ argument_specs:
         type: list
         elements: str
         default: []
+      pgbouncer_processes:
+        description:
+          - Number of PgBouncer processes on this host. Each process uses at most one core. See C(docs/pgbouncer_processes.md).
+          - Pool sizes and connection limits remain totals for the host. Each process gets an equal share, rounded down.
+          - With V(0), a new load balancer runs one process per four cores, up to 8, but no more than leaves each process five connections
+            of every limit. It runs one process if you declare a session pool. A load balancer that already runs one process keeps it.
+          - More than one process requires PgBouncer 1.21 or later, which Debian 12 does not ship.
+        type: int
+        default: 0
       pgbouncer_databases:
         description:
           - Databases with custom pool settings. Connections to unlisted databases are routed to the primary.

@@ -171,3 +171,37 @@ def test_defaults_support_two_event_store_daemons_on_three_balancers(sample):
     daemons = {"name": "orders_daemon", "database": "orderdb", "pool_mode": "session", "max_connections": 10}
     desired = {**POOLS, **sizes, "patroni_max_connections": patroni["patroni_max_connections"]}
     assert "pool_size" not in sample.variables(**desired, pgbouncer_databases=[daemons]).rules()
+
+
+def test_several_pgbouncer_processes_are_rejected_on_debian_12(sample):
+    bookworm = sample.probe(release="bookworm")
+    assert "pool_processes" not in bookworm.probe(cpus=64).rules()
+    assert "PgBouncer 1.18" in bookworm.variables(pgbouncer_processes=2).only("pool_processes").allowed
+    assert sample.variables(pgbouncer_processes=2).rules() == []
+
+
+@pytest.mark.parametrize("count", [-1, 65])
+def test_pgbouncer_process_count_must_be_in_range(sample, count):
+    assert sample.variables(pgbouncer_processes=count).only("pool_processes").allowed == "0 to 64"
+
+
+def test_limit_below_the_process_count_is_rejected(sample):
+    limits = {"pgbouncer_max_user_connections": 3, "pgbouncer_databases": [{"name": "small", "pool_size": 2}]}
+    problem = sample.variables(pgbouncer_processes=4, **limits).only("pool_processes")
+    assert problem.allowed.startswith("at most 2,")
+    assert problem.remedy.endswith("pgbouncer_max_user_connections, pool_size of the pool small.")
+    assert sample.variables(pgbouncer_processes=2, **limits).rules() == []
+
+
+def test_small_shares_and_session_pools_cause_a_warning(sample):
+    pools = [{"name": "daemons", "pool_mode": "session"}]
+    problem = sample.variables(pgbouncer_processes=5, pgbouncer_databases=pools).only("pool_shares")
+    assert problem.warning
+    assert problem.found.endswith(": pgbouncer_default_pool_size, the session pool daemons")
+
+
+def test_connection_budget_includes_the_password_lookups_of_each_process(sample):
+    # Three balancers with 25 connections each, and 18 reserved ones.
+    exact = sample.variables(patroni_max_connections=93)
+    assert exact.rules() == []
+    assert exact.variables(pgbouncer_processes=4).only("pool_size").allowed.startswith("at most 66 ")
