@@ -67,11 +67,10 @@ def test_count_changes_without_client_errors(lab: Lab, tmp_path: Path) -> None:
     assert lab.play(*ROLE).changes == {}
 
 
-def test_switchovers_cancel_requests_and_failover_with_four_processes(lab: Lab, tmp_path: Path) -> None:
+def test_switchovers_with_four_processes(lab: Lab, tmp_path: Path) -> None:
     lab = declare_processes(lab, tmp_path, 4)
     lab.play(*ROLE)
     assert_process_count(lab, 4)
-    assert count_canceled_queries(lab.connect, 100) == 100
     Pgbench.initialize(lab)
     # With 24 clients, the chance that a process has none is 0.4%.
     with Pgbench(lab, "simple") as pgbench, Ledger.pooled(lab, prepared=True, clients=16, pause=0.2) as ledger:
@@ -84,12 +83,18 @@ def test_switchovers_cancel_requests_and_failover_with_four_processes(lab: Lab, 
     print(f"{len(ledger.acknowledged)} + {pgbench.transactions} writes, longest wait {ledger.longest_wait():.1f} s")
     assert (ledger.errors, ledger.lost(), pgbench.failed, pgbench.errors) == ([], [], 0, [])
 
+
+def test_cancel_requests_and_failover_with_four_processes(lab: Lab, tmp_path: Path) -> None:
+    lab = declare_processes(lab, tmp_path, 4)
+    lab.play(*ROLE)
+    assert_process_count(lab, 4)
+    assert count_canceled_queries(lab.connect, 100) == 100
     targets = lab.fault_targets()
     survivor = targets.replica().address
     with Ledger(lambda: lab.connect(survivor), clients=16, pause=0.2) as ledger:
         assert eventually(lambda: ledger.acknowledged, bool)
         failed_at = time.time()
-        fault = injectors.stop_host("kill", FaultTargets.primary)(targets)
+        injectors.stop_host("kill", FaultTargets.primary)(targets)
         downtime = ledger.wait_for_recovery(failed_at, FAILOVER_LIMIT)
         recovered_at = time.time()
         writers = eventually(
@@ -98,7 +103,6 @@ def test_switchovers_cancel_requests_and_failover_with_four_processes(lab: Lab, 
         )
     print(f"failover: {downtime:.1f} s of downtime, {len(ledger.errors)} errors")
     assert (len(writers), ledger.lost()) == (16, [])
-    fault.revert()
 
 
 def test_rotations_update_and_stop_with_four_processes(lab: Lab, tmp_path: Path) -> None:

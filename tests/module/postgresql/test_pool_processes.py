@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import contextlib
+import itertools
 import json
 import os
 import signal
@@ -19,6 +20,7 @@ import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.errors import OperationError
 from drivers.deployment import DATABASE, OTHER, OWNER, Deployment, PgBouncer, wait_for
 from support.cancellation import count_canceled_queries
+from support.ledger import Ledger
 from support.servers.postgresql import USER, load_program
 from support.servers.run_module import run_module
 
@@ -248,6 +250,27 @@ def test_signals_reload_and_drain_all_processes(tier):
             psycopg.connect(**tier.access(bouncer.port))
         assert len(read_backend_pids(clients)) == PROCESSES - 1
     assert bouncer.process.wait(20) == 0
+
+
+@pytest.mark.e2e_full
+def test_switchovers_cause_no_error_in_any_process():
+    """A standby is promoted 20 times while the pools are paused over TCP. The lab tests switchover.yml itself."""
+    with Deployment() as tier:
+        bouncer = tier.start_pgbouncer("trixie", {"pgbouncer_processes": PROCESSES})
+        directories = itertools.cycle(bouncer.socket_directories)
+
+        def connect() -> psycopg.Connection:
+            return psycopg.connect(**{**tier.access(bouncer.port), "host": str(next(directories))}, autocommit=True)
+
+        with Ledger(connect, clients=2 * PROCESSES) as ledger:
+            for _switchover in range(20):
+                tier.switch_over(tier.add_standby(), bouncer)
+                # The promoted server has no standby to acknowledge its commits.
+                tier.primary.query("ALTER SYSTEM RESET synchronous_standby_names")
+                tier.primary.query("SELECT pg_reload_conf()")
+        print(f"{len(ledger.acknowledged)} writes, longest wait {ledger.longest_wait():.1f} s")
+        assert (ledger.errors, ledger.lost()) == ([], [])
+        assert len({write.client for write in ledger.acknowledged}) == 2 * PROCESSES
 
 
 def test_supervisor_fails_if_a_process_cannot_start(tier):
