@@ -148,6 +148,14 @@ class PgBouncer:
         """The directory of each process's Unix socket."""
         return [self.directory, *(self.directory / f"process-{number}" for number in range(2, self._count + 1))]
 
+    def list_process_ids(self) -> list[int]:
+        """Return the PIDs of PgBouncer in the order of the socket directories."""
+        main = self.process.pid
+        pids = pathlib.Path(f"/proc/{main}/task/{main}/children").read_text().split() or [str(main)]
+        files = {pathlib.Path(f"/proc/{pid}/cmdline").read_text().split("\0")[-2]: int(pid) for pid in pids}
+        by_directory = {pathlib.Path(file).parent: pid for file, pid in files.items()}
+        return [by_directory[directory] for directory in self.socket_directories]
+
     def query_process(self, directory: pathlib.Path, command: str) -> list[dict[str, Any]]:
         """Run an admin console command in the process whose socket is in a directory."""
         access = {**self._tier.access(self.port, "pgbouncer", "pgbouncer_console"), "host": str(directory)}
@@ -277,13 +285,16 @@ class Deployment:
     def fail_over(self, standby: PostgresqlServer, bouncer: PgBouncer) -> None:
         """Isolate the primary under load, then promote a standby."""
         # Freeze PgBouncer so that all connections drop at once, as in a host failure. Otherwise, a login could use one about to close.
-        bouncer.process.send_signal(signal.SIGSTOP)
+        pids = bouncer.list_process_ids()
+        for pid in pids:
+            os.kill(pid, signal.SIGSTOP)
         try:
             self._send_haproxy_command(f"set server members/{self._servers[0]} state maint")
             self._send_haproxy_command(f"shutdown sessions server members/{self._servers[0]}")
             wait_for(lambda: not self._count_sessions(), lambda: "HAProxy has no session with the lost primary")
         finally:
-            bouncer.process.send_signal(signal.SIGCONT)
+            for pid in pids:
+                os.kill(pid, signal.SIGCONT)
         self._promote(standby, "immediate")
 
     def _count_sessions(self) -> int:

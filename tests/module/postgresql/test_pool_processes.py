@@ -67,14 +67,6 @@ def read_backend_pids(clients: list[psycopg.Connection]) -> set[int]:
     return {client.execute("SELECT pg_backend_pid()").fetchone()[0] for client in clients}
 
 
-def list_process_ids(bouncer: PgBouncer) -> list[int]:
-    """Return the PIDs in the order of the socket directories."""
-    supervisor = bouncer.process.pid
-    pids = Path(f"/proc/{supervisor}/task/{supervisor}/children").read_text().split()
-    by_directory = {Path(Path(f"/proc/{pid}/cmdline").read_text().split("\0")[-2]).parent: int(pid) for pid in pids}
-    return [by_directory[directory] for directory in bouncer.socket_directories]
-
-
 def list_pause_states(bouncer: PgBouncer) -> list[str]:
     return [row["value"] for row in bouncer.console("SHOW STATE") if row["key"] == "paused"]
 
@@ -122,7 +114,7 @@ def test_connections_and_cpu_time_are_spread_evenly(tier):
     with subprocess.Popen(command, env=tier.environment(bouncer.port), stdout=subprocess.DEVNULL) as pgbench:
         wait_for(is_connected, lambda: f"400 clients, but {connections}")
     assert pgbench.returncode == 0
-    seconds = [int(Path(f"/proc/{pid}/schedstat").read_text().split()[0]) / 1e9 for pid in list_process_ids(bouncer)]
+    seconds = [int(Path(f"/proc/{pid}/schedstat").read_text().split()[0]) / 1e9 for pid in bouncer.list_process_ids()]
     print(f"connections: {connections}, CPU seconds: {[round(one, 2) for one in seconds]}")
     for values in (connections, seconds):
         assert all(0.15 <= value / sum(values) <= 0.35 for value in values), values
@@ -150,7 +142,7 @@ def test_hold_agent_resumes_the_other_processes_if_one_is_unresponsive(bouncer, 
     pools = load_program("pgbouncer", "pgbouncer_hold").LocalPools({"socket": bouncer.socket, "user": USER})
     pools.pause(20)
     assert list_pause_states(bouncer) == ["yes"] * PROCESSES
-    first = list_process_ids(bouncer)[0]
+    first = bouncer.list_process_ids()[0]
     os.kill(first, signal.SIGSTOP)
     try:
         with pytest.raises(OperationError, match="timeout"):
@@ -219,13 +211,13 @@ def test_locked_user_is_disconnected_from_all_processes(tier, bouncer, clients):
 
 @pytest.mark.parametrize("fault", [signal.SIGKILL, signal.SIGSTOP])
 def test_failed_process_is_restarted_without_affecting_the_others(tier, bouncer, clients, fault):
-    before = list_process_ids(bouncer)
+    before = bouncer.list_process_ids()
     os.kill(before[1], fault)
     if fault == signal.SIGSTOP:
         assert run_module("pgbouncer_info", {"socket": bouncer.socket, "timeout": 2, "fail_on_error": False})["error"]
     wait_for(lambda: not Path(f"/proc/{before[1]}").exists(), lambda: "the process is removed", 30)
     wait_for(bouncer.is_responding, lambda: "the new process responds", 30)
-    after = list_process_ids(bouncer)
+    after = bouncer.list_process_ids()
     assert [old == new for old, new in zip(before, after, strict=True)] == [True, False, True, True]
     assert len(read_backend_pids([clients[0], *clients[2:]])) == PROCESSES - 1
     assert count_canceled_queries(lambda: psycopg.connect(**tier.access(bouncer.port), autocommit=True), 20) == 20
@@ -271,6 +263,16 @@ def test_switchovers_cause_no_error_in_any_process():
         print(f"{len(ledger.acknowledged)} writes, longest wait {ledger.longest_wait():.1f} s")
         assert (ledger.errors, ledger.lost()) == ([], [])
         assert len({write.client for write in ledger.acknowledged}) == 2 * PROCESSES
+
+
+def test_idle_clients_of_all_processes_continue_after_a_failover():
+    with Deployment() as tier:
+        bouncer = tier.start_pgbouncer("trixie", {"pgbouncer_processes": PROCESSES})
+        standby = tier.add_standby()
+        with connect_to_each(tier, bouncer) as clients:
+            tier.fail_over(standby, bouncer)
+            ports = [client.execute("SELECT inet_server_port()").fetchone()[0] for client in clients]
+        assert ports == [standby.port] * PROCESSES
 
 
 def test_supervisor_fails_if_a_process_cannot_start(tier):
