@@ -112,7 +112,8 @@ def test_connections_and_cpu_time_are_spread_evenly(tier):
 
     connections: list[int] = []
     with subprocess.Popen(command, env=tier.environment(bouncer.port), stdout=subprocess.DEVNULL) as pgbench:
-        wait_for(is_connected, lambda: f"400 clients, but {connections}")
+        # pgbench logs in one client at a time, which takes minutes on a busy machine.
+        wait_for(is_connected, lambda: f"400 clients, but {connections}", 900)
     assert pgbench.returncode == 0
     seconds = [int(Path(f"/proc/{pid}/schedstat").read_text().split()[0]) / 1e9 for pid in bouncer.list_process_ids()]
     print(f"connections: {connections}, CPU seconds: {[round(one, 2) for one in seconds]}")
