@@ -7,6 +7,7 @@ import re
 from collections.abc import Iterator, Mapping
 
 from ...module_utils.host.apt.versions import POSTGRESQL_MAJORS
+from ...module_utils.postgresql.settings import parse_shared_buffers
 from ...module_utils.valkey.host.config import parse_size
 from ..model import role_specs, tuning
 from ..model.cluster import Cluster, ClusterHost
@@ -16,24 +17,10 @@ from .rule import Problem, probed_host_rule, rule
 
 _MIB = 1024 * 1024
 
-# PostgreSQL units are powers of 1024 (documentation, 19.1.1). Without a unit, shared_buffers is in 8 KiB blocks.
-_POSTGRESQL_UNITS = {"B": 1, "kB": 1024, "MB": _MIB, "GB": 1024 * _MIB, "TB": _MIB * _MIB}
-_POSTGRESQL_BLOCK = 8192
-
-
 # Fraction of memory available for the configured limits. The rest is reserved for the kernel, etcd, HAProxy and connections.
 _USABLE = 0.9
 
 _OLDEST_PYTHON = (3, 11)
-
-
-def parse_postgresql_mib(text: object) -> float | None:
-    """Return a PostgreSQL memory setting in MiB, or None if it is invalid."""
-    match = re.fullmatch(r"\s*(\d+(?:\.\d+)?)\s*(B|kB|MB|GB|TB)?\s*", str(text))
-    if match is None:
-        return None
-    unit = _POSTGRESQL_UNITS[match[2]] if match[2] else _POSTGRESQL_BLOCK
-    return float(match[1]) * unit / _MIB
 
 
 def parse_valkey_mib(text: object) -> float | None:
@@ -196,7 +183,7 @@ def _list_shared_buffers(host: ClusterHost, memory_mib: int) -> Iterator[tuple[s
         return
     declared = {**host.settings.patroni_parameters, **host.settings.patroni_host_parameters}
     default = tuning.compute_shared_buffers(host.settings.patroni_memory or memory_mib).value
-    if size := parse_postgresql_mib(declared.get("shared_buffers", default)):
+    if size := parse_shared_buffers(declared.get("shared_buffers", default)) / _MIB:
         yield "shared_buffers", size
 
 

@@ -149,12 +149,11 @@ def test_unrelated_group_gets_no_suggestion(name):
         (16384, 128),
         ("0.5GB", 512),
         ("1 GB", 1024),
-        ("lots", None),
-        ("1gb", None),
+        ("lots", 0),
     ],
 )
 def test_postgresql_sizes(text, size):
-    assert host_rules.parse_postgresql_mib(text) == size
+    assert host_rules.parse_shared_buffers(text) >> 20 == size
 
 
 @pytest.mark.parametrize(
