@@ -60,13 +60,7 @@
         nodes: "{{ cluster_plan.valkey.nodes }}"
         replicas: "{{ cluster_plan.valkey.replicas }}"
         fail_on: "{{ 'none' if cluster_plan.down.valkey else 'critical' }}"
-      register: __replication
-      # A host that is down causes other critical findings, which waiting cannot resolve.
-      until:
-        - __replication is succeeded
-        - __replication.findings | selectattr('severity', 'eq', 'critical') | selectattr('rule', 'in', __awaited) | length == 0
-      vars:
-        __awaited: [replica_lag, replica_link_down, slots_uncovered, primary_missing]
-      retries: 120
-      delay: 1
+        wait: 120
+        # A host that is down causes other critical findings, which waiting cannot resolve. Clients' writes can cause any lag.
+        wait_for: [replica_link_down, slots_uncovered, primary_missing]
       when: not ansible_check_mode

@@ -4,6 +4,7 @@ minor_changes:
   - Restores, clones, backups, drills and major upgrades run in a systemd scope and continue if the controller is lost. A rerun waits for them.
     The new ``cancel`` playbook stops them.
   - restore_postgresql playbook - an interrupted copy keeps the files that are complete, and a failed fetch from the WAL archive is retried.
+  - upgrade_postgresql playbook - add ``upgrade_timeout``.
   - valkey_replication_check - add the ``wait`` and ``wait_for`` options.
 breaking_changes:
   - backup role - the ``timeout`` of a job now limits the time without progress instead of the run time, and defaults to two hours.

@@ -68,6 +68,10 @@ argument_specs:
         description: Maximum number of seconds to spend collecting initial planner statistics while clients are paused.
         type: int
         default: 5
+      upgrade_timeout:
+        description: Number of seconds without progress after which a step fails. Its total duration is not limited.
+        type: int
+        default: 3600
 needs: [[postgresql]]
 hosts: {uses: [all], requires: [all]}
 validation: {written_prefixes: [""]}

@@ -78,6 +78,10 @@ options:
     type: str
     choices: [none, streaming, synchronous]
     default: none
+  stall_timeout:
+    description: Number of seconds without progress after which a step fails.
+    type: int
+    default: 3600
   jobs:
     description: Number of tables or databases to process in parallel. V(0) runs one job per CPU core.
     type: int

@@ -67,12 +67,12 @@ from ansible.module_utils.basic import AnsibleModule
 from ansible.module_utils.common.yaml import yaml_load
 
 from ..module_utils.errors import OperationError
-from ..module_utils.host.polling import poll
 from ..module_utils.host.process import run_to_completion
 from ..module_utils.patroni import preconditions
 from ..module_utils.patroni.cluster import parse_cluster
 from ..module_utils.patroni.config import get_logical_slots
 from ..module_utils.patroni.connection import build_argument_spec, create_client
+from ..module_utils.patroni.member_progress import poll_while_working, post_and_detach
 from ..module_utils.patroni.rest import PatroniError
 from ..module_utils.postgresql import logical_slots as slots
 from ..module_utils.postgresql import requirements
@@ -188,7 +188,7 @@ class SlotManager:
         for name in names:
             (row,) = primary.query("SELECT pg_read_binary_file(%s) AS state", f"pg_replslot/{name}/state")
             run_script_as_postgres(INSTALL, self._data / "pg_replslot" / name, base64.b64encode(row["state"]).decode())
-        self._client.post("/restart", {}, self._params["wait"])
+        post_and_detach(self._client, "/restart", {}, self._params["wait"])
         self._wait_until_streaming(primary, self._own)
 
     def _require_safe_restart(self):
@@ -204,7 +204,7 @@ class SlotManager:
         quorum = replica.role == "quorum_standby"
         sql = STREAMING + (" AND sync_state = 'quorum'" if quorum else "")
         # PostgreSQL has no function that waits for a replica.
-        for _attempt in poll(self._params["wait"], 0.5):
+        for _attempt in poll_while_working(self._client, self._params["wait"], 0.5):
             if replica.tags.get("replicatefrom") or primary.query(sql, replica.name):
                 return
         raise OperationError(

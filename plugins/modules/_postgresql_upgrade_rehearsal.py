@@ -24,6 +24,10 @@ options:
     description: Directory containing the target version's binaries.
     type: path
     required: true
+  stall_timeout:
+    description: Number of seconds without progress after which the rehearsal fails.
+    type: int
+    default: 3600
   probes:
     description: Queries to run after the upgrade. Each must return C(t).
     type: list
@@ -59,7 +63,7 @@ from ..module_utils.host.progress.stall import fail_if_stalled
 from ..module_utils.pgbackrest.repository import find_newest_backup
 from ..module_utils.postgresql_upgrade.rehearsal import RehearsalResult, rehearse_upgrade
 from ..module_utils.postgresql_upgrade.server import PostgresServer
-from ..module_utils.postgresql_upgrade.step_runner import STALL_REMEDY, STALL_SECONDS
+from ..module_utils.postgresql_upgrade.step_runner import STALL_REMEDY
 
 # Distinct from the port used by restore drills.
 PORT = 5435
@@ -92,7 +96,7 @@ def restore_and_upgrade(context: BackupContext, arguments: list[str], params: di
     """Restore a backup with the given pgBackRest arguments and upgrade it. Raises OperationError, OSError."""
     parent = os.path.join(context.backup_dir, service_user.SERVERS_DIRECTORY)
     with (
-        fail_if_stalled(STALL_SECONDS, "The rehearsal", STALL_REMEDY, [parent]),
+        fail_if_stalled(params["stall_timeout"], "The rehearsal", STALL_REMEDY, [parent]),
         temporary_instance.restore_instance(context, arguments, parent=parent, port=PORT) as found,
     ):
         where = (temporary_instance.USER, found.directory, found.port)
@@ -135,6 +139,7 @@ def main() -> None:
         argument_spec={
             "version": {"type": "int", "required": True},
             "bin_dir": {"type": "path", "required": True},
+            "stall_timeout": {"type": "int", "default": 3600},
             "probes": {"type": "list", "elements": "dict", "default": [], "options": probe},
         },
         supports_check_mode=True,

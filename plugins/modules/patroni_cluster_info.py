@@ -184,7 +184,7 @@ from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils.errors import OperationError
 from ..module_utils.host.polling import ProgressDeadline
-from ..module_utils.host.progress.progress_file import ProgressFile
+from ..module_utils.host.progress.progress_file import ProgressFile, list_running_operations
 from ..module_utils.host.systemd import journal
 from ..module_utils.patroni import ha_loop, preconditions
 from ..module_utils.patroni.cluster import (
@@ -254,7 +254,8 @@ def wait_for_cluster(
                     deadline.restart()
                     work = f"{', '.join(programs)} stopped making progress after {deadline.elapsed:.0f} s"
             if deadline.is_expired:
-                return cluster, (*lines, work) if work else lines
+                positions = [one.position for one in list_running_operations() if unit and one.total]
+                return cluster, tuple(filter(None, (*lines, work, *positions)))
             now = deadline.elapsed
             pause = min(PAUSE_SECONDS, FIRST_PAUSE_SECONDS + now / 30)
             # Every second attempt, so that the member can finish its cycle in between.

@@ -105,7 +105,6 @@ from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils.errors import OperationError
 from ..module_utils.host.files.content import replace_file
-from ..module_utils.host.polling import Deadline
 from ..module_utils.module_runner import run_module
 from ..module_utils.patroni.connection import build_argument_spec, create_client
 from ..module_utils.patroni.member import (
@@ -115,7 +114,7 @@ from ..module_utils.patroni.member import (
     parse_member_status,
     replace_tags,
 )
-from ..module_utils.patroni.member_progress import monitor_local_member
+from ..module_utils.patroni.member_progress import poll_while_working, post_and_detach
 from ..module_utils.patroni.rest import PatroniClient, PatroniError, UntrustedCertificateError
 
 POLL_SECONDS = 0.2
@@ -130,14 +129,12 @@ def wait_for_member(
     client: PatroniClient, accept: Callable[[PatroniMemberStatus], bool], seconds: float, wanted: str
 ) -> PatroniMemberStatus:
     """Poll until the member's state satisfies `accept`, and return it. Raises OperationError on timeout."""
-    deadline, monitor = Deadline(seconds), monitor_local_member(seconds)
-    while True:
+    found = ""
+    for _attempt in poll_while_working(client, seconds, POLL_SECONDS):
         try:
             member = fetch_member_status(client)
             if accept(member):
                 return member
-            if member.state != "running" and monitor.list_working_programs():
-                deadline.restart()
             found = f"{member.name} is in state '{member.state}' with role {member.role}" + (
                 f" and replication state '{member.replication_state}'" if member.replication_state else ""
             )
@@ -145,10 +142,9 @@ def wait_for_member(
             raise
         except PatroniError as error:
             found = str(error)
-        if not deadline.wait_to_retry(POLL_SECONDS):
-            raise OperationError(
-                f"Timed out after {seconds:g} s waiting for the member to be {wanted}: {found}. Check journalctl -u patroni on that host."
-            )
+    raise OperationError(
+        f"Timed out after {seconds:g} s waiting for the member to be {wanted}: {found}. Check journalctl -u patroni on that host."
+    )
 
 
 def restart_or_reinitialize(
@@ -156,12 +152,7 @@ def restart_or_reinitialize(
 ) -> PatroniMemberStatus:
     """Restart PostgreSQL or rebuild a replica, and wait for the new postmaster. Raises OperationError and PatroniError."""
     path, body = ("/restart", {}) if params["state"] == "restarted" else ("/reinitialize", {"force": True})
-    try:
-        client.post(path, body, params["wait"])
-    except PatroniError as error:
-        # Patroni responds only after the restart, and continues with it if the client has gone.
-        if not isinstance(error.network_error, TimeoutError):
-            raise
+    post_and_detach(client, path, body, params["wait"])
     return wait_for_member(
         client, lambda member: member.is_healthy and member.started != before.started, params["wait"], params["state"]
     )

@@ -16,6 +16,12 @@ DEBIAN_FRONTEND=noninteractive apt-get install -qq --no-install-recommends opens
 mkdir -p ~/.ssh && echo %s > ~/.ssh/authorized_keys && systemctl enable --now ssh"""
 
 
+def cut_connections(lab: Lab) -> None:
+    """End every SSH session without letting it clean up."""
+    for host in lab.all_hosts.values():
+        host.run("pkill --signal KILL --exact sshd-session")
+
+
 def enable_ssh(lab: Lab) -> Lab:
     """Install an SSH server on every host, and return a view of the lab whose playbooks use it."""
     unique = uuid4().hex[:8]

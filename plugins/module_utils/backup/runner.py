@@ -190,7 +190,9 @@ def _refresh_metrics(context: BackupContext, job: BackupJob) -> None:
     if job.kind == "metrics" or not context.config.get("metrics_file"):
         return
     try:
-        _write_metrics(context, job)
+        # The repository that has stalled the job would stall this too.
+        with fail_if_stalled(job.timeout / 2, "Listing the backups", ""):
+            _write_metrics(context, job)
     except (OperationError, OSError) as error:
         sys.stderr.write(f"holdfast-backup: Cannot write the metrics: {error}\n")
 

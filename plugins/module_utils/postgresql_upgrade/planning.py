@@ -12,6 +12,7 @@ from typing import Any
 
 from ..errors import OperationError
 from ..host.files.privileges import run_as_directory_owner
+from ..host.progress.stall import StalledError
 from ..postgresql.settings import parse_library_names
 from ..postgresql.sql import build_session_options
 from . import prerequisites, queries
@@ -152,6 +153,8 @@ def run_pg_upgrade(
     except OperationError as error:
         with run_as_directory_owner(work), open(output_file, encoding="utf-8", errors="replace") as stream:
             errors = prerequisites.parse_pg_upgrade_errors(stream.read())
+        if isinstance(error, StalledError):
+            errors = f"{error.problem}. pg_upgrade stopped at: {errors}"
         raise OperationError(" ".join([errors, *_read_error_details(new.data_dir)])) from error
 
 

@@ -22,9 +22,7 @@ from . import stages
 from .host import UpgradeHost, UpgradePaths, find_existing_parent
 from .server import PostgresServer
 
-# The time without progress after which a step fails.
-STALL_SECONDS = 3600
-STALL_REMEDY = "Check the disks and the server's log, then rerun the playbook"
+STALL_REMEDY = "Check the disks and the server's log, or increase upgrade_timeout. Then rerun the playbook"
 # Each function receives the host and the module's options, and returns any additional result fields.
 Steps = Mapping[str, Callable[[UpgradeHost, Mapping[str, Any]], "Mapping[str, Any] | None"]]
 Planner = Callable[[PostgresServer, PostgresServer, Collection[str], int], Any]
@@ -52,6 +50,7 @@ def build_argument_spec(**options: Any) -> dict[str, Any]:
         "accept": {"type": "list", "elements": "str", "default": []},
         "replica": {"type": "str", "default": "none", "choices": ["none", "streaming", "synchronous"]},
         "jobs": {"type": "int", "default": 0},
+        "stall_timeout": {"type": "int", "default": 3600},
         **options,
     }
 
@@ -69,9 +68,8 @@ def run_upgrade_step(module: AnsibleModule, steps: Steps) -> None:
                 host = _load_host(paths, params)
                 result = {"changed": name != "plan" and stages.is_step_pending(name, host.state)}
                 if name == "plan" or (result["changed"] and not module.check_mode):
-                    with fail_if_stalled(
-                        STALL_SECONDS, "The step", STALL_REMEDY, [host.old.data_dir, host.new.data_dir]
-                    ):
+                    directories = [host.old.data_dir, host.new.data_dir]
+                    with fail_if_stalled(params["stall_timeout"], "The step", STALL_REMEDY, directories):
                         result.update(steps[name](host, params) or {})
                 result["state"] = host.state
         module.exit_json(**result)

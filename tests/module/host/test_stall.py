@@ -10,6 +10,7 @@ import time
 from pathlib import Path
 
 import pytest
+from ansible_collections.holdfast.persistence.plugins.module_utils.errors import OperationError
 from ansible_collections.holdfast.persistence.plugins.module_utils.host.progress.command import run_program
 from ansible_collections.holdfast.persistence.plugins.module_utils.host.progress.stall import (
     StalledError,
@@ -63,3 +64,14 @@ with fail_if_stalled({TIMEOUT}, "", ""):
     signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1])
     time.sleep(60)"""
     assert subprocess.run([sys.executable, "-c", script], cwd=ROOT / ".link", check=False).returncode == -signal.SIGKILL
+
+
+def test_error_that_replaces_a_stall_still_reports_it() -> None:
+    with (
+        pytest.raises(StalledError, match=r"no progress for 2 s\. See the log"),
+        fail_if_stalled(TIMEOUT, "Recovery", ""),
+    ):
+        try:
+            run_program(["sleep", "60"])
+        except OperationError as error:
+            raise OperationError("See the log") from error

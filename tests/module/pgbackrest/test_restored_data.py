@@ -9,6 +9,7 @@ import os
 import shutil
 import subprocess
 import tempfile
+import time
 from collections.abc import Iterator
 from dataclasses import asdict, dataclass
 from pathlib import Path
@@ -109,7 +110,9 @@ class Site:
             request = {"type": "latest", "target": "", **(clone.restore_request_fields if clone else {})}
             state = asdict(plan_restore([parse_member_facts(host)], request, new_id="first").state)
             arguments = {"step": "plan", "hosts": [host], "restore": state}
-            state["plan"] = run_module("_pgbackrest_restore", options | arguments)["plan"] | (plan or {})
+            chosen = run_module("_pgbackrest_restore", options | arguments)
+            assert "problem" not in chosen, chosen["problem"]
+            state["plan"] = chosen["plan"] | (plan or {})
             run_module("_pgbackrest_restore", {**options, "step": ["begin", "restore", "verify"], "restore": state})
 
 
@@ -211,11 +214,29 @@ def test_failed_fetch_is_retried(site: Site) -> None:
         assert site.sql("SELECT count(*) FROM customers", "shop") == "301"
 
 
-def test_stalled_replay_fails_and_says_where(site: Site) -> None:
-    with site.hook("*archive-get*", "exec sleep 100"), pytest.raises(ModuleFailedError) as failure:
-        site.restore("stalled", stanza="source", timeout=8)
+@pytest.mark.parametrize("is_clone", [False, True], ids=["restore", "clone"])
+def test_stalled_replay_fails_and_says_where(site: Site, is_clone: bool) -> None:
+    clone = CloneOptions("source", [], str(site.root / "spool"), repository=site.repository) if is_clone else None
+    options: dict[str, Any] = {"clone": clone, "stanza": "staging" if is_clone else "source"}
+    started = site.root / f"started-{is_clone}"
+    with site.hook("*archive-get*", f"touch {started}; exec sleep 100"), pytest.raises(ModuleFailedError) as failure:
+        site.restore(f"stalled-{is_clone}", timeout=8, **options)
+    print(f"The replay failed after {time.time() - started.stat().st_mtime:.0f} s")
     assert "The restore made no progress for 8 s. It stopped at: Replaying WAL" in str(failure.value)
-    site.restore("stalled", stanza="source")
+    site.restore(f"stalled-{is_clone}", **options)
+
+
+@pytest.mark.e2e_full
+def test_slow_replay_of_a_clone_outlasts_the_timeout(site: Site) -> None:
+    with site.running("source"):
+        site.sql("SELECT pg_logical_emit_message(false, '', ''), pg_switch_wal();" * 50)
+        site.run("pgbackrest", "--stanza=source", "check")
+    clone, started = CloneOptions("source", [], str(site.root / "spool"), repository=site.repository), time.monotonic()
+    # A distant repository with nearly empty segments leaves every process idle most of the time.
+    with site.hook("*archive-get*", "sleep 1"):
+        site.restore("slow", clone=clone, stanza="staging", timeout=5)
+    print(f"The clone took {(seconds := time.monotonic() - started):.0f} s")
+    assert seconds > 50
 
 
 def test_interrupted_copy_keeps_the_files_that_are_complete(site: Site) -> None:

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import functools
 import os
 import pwd
 import shutil
@@ -21,7 +22,8 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql_up
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql_upgrade.server import PostgresServer
 from support.servers.ports import free_ports
 from support.servers.postgresql_releases import create_wrappers
-from support.servers.run_module import run_module, start
+from support.servers.run_module import ModuleFailedError, run_module, start
+from support.throttling import find_processes, slow_down
 
 USER = "postgres" if os.geteuid() == 0 else pwd.getpwuid(os.geteuid()).pw_name
 ROWS = 20_000
@@ -284,3 +286,39 @@ def test_rehearsal_supports_an_external_configuration_file(members: list[Member]
     done = rehearse_upgrade(old, new, [probe], 2)
     assert done.index_count == 1
     assert done.downtime > done.pg_upgrade_seconds > 0
+
+
+@pytest.mark.e2e_full
+@pytest.mark.parametrize(("step", "program"), [("stop", "checkpointer"), ("upgrade", "pg_restore")])
+@pytest.mark.parametrize("is_stalled", [False, True], ids=["slow", "stalled"])
+def test_step_times_out_only_without_progress(members: list[Member], step: str, program: str, is_stalled: bool) -> None:
+    primary, timeout = members[0], 4
+    primary.stop(15)
+    primary.start(15, "shared_buffers=1GB", "bgwriter_lru_maxpages=0", "autovacuum=off")
+    if step == "upgrade":
+        primary.ask(
+            "DO 'BEGIN FOR i IN 1..2500 LOOP EXECUTE format(''CREATE TABLE t%s (t text)'', i); COMMIT; END LOOP; END'"
+        )
+    primary.step("prepare", lead=True, plan=primary.step("plan", lead=True)["plan"])
+    if step == "upgrade":
+        primary.step("stop")
+    else:
+        # Each row takes a page, which the shutdown checkpoint must write.
+        primary.ask("CREATE TABLE wide (t text) WITH (fillfactor = 10)")
+        primary.ask("INSERT INTO wide SELECT repeat('x', 500) FROM generate_series(1, 120000)")
+    select = functools.partial(find_processes, program, primary.directory)
+    started = time.monotonic()
+    if is_stalled:
+        with slow_down(select, 0, 60):
+            try:
+                # A failure of pg_upgrade is a result, from which the playbook rolls back.
+                problem = primary.step(step, stall_timeout=timeout)["problem"]
+            except ModuleFailedError as error:
+                problem = str(error)
+        print(f"The step failed after {time.monotonic() - started:.0f} s: {problem}")
+        assert "made no progress for 4 s" in problem
+        return
+    with slow_down(select, 0.003 if step == "stop" else 0.01, 11 * timeout, period=1):
+        assert not primary.step(step, stall_timeout=timeout).get("problem")
+    print(f"The step took {(seconds := time.monotonic() - started):.0f} s")
+    assert seconds > 10 * timeout

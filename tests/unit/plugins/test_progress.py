@@ -22,6 +22,7 @@ def test_every_module_without_an_action_is_routed() -> None:
     assert {route["action_plugin"] for route in ROUTES.values()} == {
         "holdfast.persistence._run_module",
         "holdfast.persistence._progress",
+        "holdfast.persistence._background",
     }
 
 

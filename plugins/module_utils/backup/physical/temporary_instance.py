@@ -78,7 +78,7 @@ class TemporaryInstance:
     @property
     def client(self) -> SqlClient:
         """The superuser's client. The directory's permissions decide who may connect."""
-        return SqlClient(self.directory, self.port, USER, connect_timeout=60, timeout=600)
+        return SqlClient(self.directory, self.port, USER, connect_timeout=60)
 
     def run_program(self, name: str, *arguments: str, **options: Any) -> str:
         """Run a PostgreSQL program as postgres and return its output. options are passed to run_program. Raises OperationError."""

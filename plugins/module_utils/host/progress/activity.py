@@ -91,13 +91,14 @@ def select_descendants(root: int, directories: Collection[str] = ()) -> ProcessS
     ]
 
 
-def select_unit_processes(unit: str, names: Collection[str]) -> ProcessSelector:
-    """Select the processes of a systemd unit that have one of these names."""
+def select_unit_processes(units: Collection[str], names: Collection[str]) -> ProcessSelector:
+    """Select the processes of some systemd units that have one of these names."""
 
     def select(processes: Mapping[int, Process]) -> Iterator[Process]:
         for process in processes.values():
             with contextlib.suppress(OSError):
-                if process.name in names and f"/{unit}\n" in Path(f"/proc/{process.pid}/cgroup").read_text():
+                groups = Path(f"/proc/{process.pid}/cgroup").read_text() if process.name in names else ""
+                if any(f"/{unit}\n" in groups for unit in units):
                     yield process
 
     return lambda processes: list(select(processes))

@@ -10,6 +10,7 @@ import contextlib
 import glob
 import itertools
 import json
+import mmap
 import os
 import time
 
@@ -25,6 +26,8 @@ WRITE_SECONDS = 1.0
 _numbers = itertools.count()
 # The operations of this process, outermost first.
 _open_files: list[ProgressFile] = []
+# Shared with forked processes, such as the one that enforces the timeout.
+_last_advance = mmap.mmap(-1, 8)
 
 
 class ProgressFile:
@@ -64,6 +67,8 @@ class ProgressFile:
 
     def publish(self, done: float, total: float | None = None, note: str = "") -> None:
         """Update the progress, writing at most once per second."""
+        if done != self._content["done"]:
+            _last_advance[:] = time.monotonic_ns().to_bytes(8, "big")
         self._content.update(done=done, note=note, **({} if total is None else {"total": total}))
         if time.time() - self._written >= WRITE_SECONDS:
             self._write_progress()
@@ -85,6 +90,11 @@ class ProgressFile:
 def describe_current_operation() -> str:
     """Return the position of this process's innermost operation, or an empty string if it has none."""
     return _open_files[-1].position if _open_files else ""
+
+
+def read_last_advance() -> int:
+    """Return the monotonic time in nanoseconds at which this process, or the one that forked it, last published a new amount."""
+    return int.from_bytes(_last_advance[:], "big")
 
 
 def list_running_operations() -> list[OperationProgress]:

@@ -14,7 +14,7 @@ from ...errors import OperationError
 from ...formatting import format_duration
 from ..polling import Deadline
 from .activity import ActivityMonitor, select_descendants
-from .progress_file import describe_current_operation
+from .progress_file import describe_current_operation, read_last_advance
 
 # pg_ctl cannot wait indefinitely, and it multiplies this number of seconds by 10 in a 32-bit integer.
 UNLIMITED_PG_CTL_WAIT = "--timeout=100000000"
@@ -30,9 +30,9 @@ class StalledError(OperationError):
 def fail_if_stalled(seconds: float, work: str, remedy: str, directories: Collection[str] = ()) -> Iterator[None]:
     """Raise StalledError in the block once it has been inactive for `seconds`. Call this in the main thread, and do not nest it.
 
-    The block is active while this process, one of its descendants, or a PostgreSQL server in one of the directories is working.
-    work names it in the error, which also has the latest progress line. A process that cannot be interrupted, as in a call to libpq,
-    is killed after twice the timeout.
+    The block is active while its published progress changes, or while this process, one of its descendants, or a PostgreSQL server in
+    one of the directories is working. work names it in the error, which also has the latest progress line.
+    A process that cannot be interrupted, as in a call to libpq, is killed after twice the timeout.
     """
 
     def raise_error(_number: int, _frame: object) -> None:
@@ -41,8 +41,10 @@ def fail_if_stalled(seconds: float, work: str, remedy: str, directories: Collect
             raise earlier
         where = describe_current_operation()
         problem = f"{work} made no progress for {format_duration(seconds)}"
-        raise StalledError(f"{problem}. It stopped at: {where}" if where else problem, remedy)
+        stalls.append(StalledError(f"{problem}. It stopped at: {where}" if where else problem, remedy))
+        raise stalls[-1]
 
+    stalls: list[StalledError] = []
     previous, parent = signal.signal(signal.SIGUSR1, raise_error), os.getpid()
     reader, writer = os.pipe()
     # A thread could not change its user to read the counters, nor rely on the block to keep its own.
@@ -54,6 +56,11 @@ def fail_if_stalled(seconds: float, work: str, remedy: str, directories: Collect
     os.close(reader)
     try:
         yield
+    except OperationError as error:
+        # A handler that explains a failure from a log file knows nothing of the stall.
+        if stalls and stalls[0].problem not in str(error):
+            raise StalledError(f"{stalls[0].problem}. {error.problem}", remedy) from error
+        raise
     finally:
         os.close(writer)
         os.kill(watcher, signal.SIGKILL)
@@ -69,8 +76,11 @@ def _watch_process(parent: int, pipe: int, seconds: float, directories: Collecti
     monitor = ActivityMonitor(select_descendants(parent, directories), seconds)
     deadline, interruptions, closed = Deadline(seconds), 0, select.poll()
     closed.register(pipe, select.POLLIN)
+    advance = read_last_advance()
     while not closed.poll(monitor.interval * 1000):
-        if monitor.list_working_programs():
+        # Short-lived processes, such as those that fetch one WAL segment each, escape the samples.
+        earlier, advance = advance, read_last_advance()
+        if monitor.list_working_programs() or advance != earlier:
             deadline, interruptions = Deadline(seconds), 0
         elif deadline.is_expired:
             os.kill(parent, signal.SIGUSR1 if interruptions < INTERRUPTIONS else signal.SIGKILL)

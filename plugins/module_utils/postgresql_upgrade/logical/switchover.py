@@ -74,9 +74,11 @@ class LogicalSwitchover:
     def _drain_old_server(self) -> None:
         """Pause clients, wait for the copy to catch up and save the remaining changes. On failure, resume on the old server."""
         verified = VerificationResult.read(self._host)
-        deadline = Deadline(CHECKPOINT_SECONDS)
-        for server in (self._new, self._old):
-            server.query("CHECKPOINT", "template1")
+        # The first round writes everything since the last checkpoint. Only the second shows how long clients would wait.
+        for _round in range(2):
+            deadline = Deadline(CHECKPOINT_SECONDS)
+            for server in (self._new, self._old):
+                server.query("CHECKPOINT", "template1")
         if deadline.is_expired:
             raise OperationError(
                 f"Checkpoints took longer than {CHECKPOINT_SECONDS:.0f} s",

@@ -54,6 +54,7 @@ def _build_upgrade_task(
         "wal_dir": patroni["wal_path"],
         "port": ports["postgresql"],
         "accept": host.options["upgrade_accept"],
+        "stall_timeout": host.options["upgrade_timeout"],
         "lead": host.name == upgrade.primary,
         "replica": replica if upgrade.is_replica_required else "none",
     }
@@ -85,7 +86,8 @@ def inspect_rehearsal(_host: StepHost, installation: Values) -> Tasks:
 def rehearse_upgrade(host: StepHost, installation: Values) -> Tasks:
     """Return the `backup`, the `seconds` of each part, and the number of rebuilt `indexes`."""
     arguments = {"version": installation["version"], "bin_dir": installation["bin_dir"]}
-    yield Task("_postgresql_upgrade_rehearsal", {**arguments, "probes": host.options["upgrade_probes"]})
+    arguments |= {"probes": host.options["upgrade_probes"], "stall_timeout": host.options["upgrade_timeout"]}
+    yield Task("_postgresql_upgrade_rehearsal", arguments)
 
 
 @step("Check that the pools can be paused")
