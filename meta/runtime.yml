@@ -53,6 +53,7 @@ plugin_routing:
     # These also continue if the controller is lost.
     _pgbackrest_restore: &background
       action_plugin: holdfast.persistence._background
+    _pgbackrest_backup: *background
     _postgresql_upgrade: *background
     _postgresql_upgrade_copy: *background
     _postgresql_upgrade_rehearsal: *background

@@ -100,11 +100,10 @@ from ..module_utils.errors import OperationError
 from ..module_utils.host.polling import poll
 from ..module_utils.pgbackrest import heartbeat
 from ..module_utils.pgbackrest.reachable_hosts import exclude_unreachable_hosts
-from ..module_utils.pgbackrest.repository import Stanza, parse_pgbackrest_info
+from ..module_utils.pgbackrest.repository import LOCK_ERROR, Stanza, parse_pgbackrest_info
 from ..module_utils.postgresql.client import SqlClient
 
 MISMATCH = "do not match the database"
-BUSY = "unable to acquire lock"
 LOCK_SECONDS = 30
 
 
@@ -119,7 +118,7 @@ def run_with_lock_retry(module: AnsibleModule, command: str, *, wait: bool = Tru
     # pgBackRest does not wait for its lock.
     for _attempt in poll(LOCK_SECONDS if wait else 0, 0.3):
         code, out, err = run_pgbackrest(module, "--log-level-console=warn", *exclude_unreachable_hosts(), command)
-        if not (code and BUSY in out + err):
+        if not (code and LOCK_ERROR in out + err):
             break
     return code, out, err
 
@@ -162,7 +161,7 @@ def create_or_upgrade_stanza(module: AnsibleModule, stanza: Stanza) -> list[str]
     if not code:
         return ["create"] if stanza.uninitialized_repositories else []
     # A backup can hold the lock for hours, and has already verified that the stanza matches the cluster.
-    if BUSY in text and not must_change:
+    if LOCK_ERROR in text and not must_change:
         return []
     if MISMATCH not in text:
         module.fail_json(msg=f"The stanza could not be created: {text}")

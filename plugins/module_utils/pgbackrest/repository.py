@@ -13,6 +13,8 @@ from ..errors import OperationError
 # Status codes for a stanza that has not been created: its directory, archive.info or backup.info is missing.
 _MISSING = frozenset({1, 3})
 _NO_BACKUP = 2
+# pgBackRest does not wait for a lock that another command holds.
+LOCK_ERROR = "unable to acquire lock"
 
 
 @dataclass(frozen=True)
@@ -95,6 +97,19 @@ def parse_pgbackrest_info(text: str, name: str) -> Stanza:
         raise OperationError(
             f"Cannot parse the pgBackRest output ({type(error).__name__}: {error}): {text[:200]!r}"
         ) from error
+
+
+def has_current_full_backup(text: str) -> bool:
+    """Return whether the output of `info` for one stanza and repository has a full backup on the newest archived timeline."""
+    (stanza,) = json.loads(text, strict=False)
+    # Each stanza-upgrade starts a new archive, even for a system identifier that the stanza had before.
+    archive: dict = max(stanza["archive"], key=lambda one: one["database"]["id"], default={})
+    return bool(archive.get("max")) and any(
+        backup["type"] == "full"
+        and backup["database"]["id"] == archive["database"]["id"]
+        and parse_timeline(backup["archive"]["start"]) == parse_timeline(archive["max"])
+        for backup in stanza["backup"]
+    )
 
 
 def _parse_backup(item: dict, identities: dict[tuple[int, int], int]) -> Backup:

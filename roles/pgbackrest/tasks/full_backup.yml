@@ -10,18 +10,10 @@
   when: "'backup' not in group_names and cluster_plan.pgbackrest.own_repositories | length > 0"
 
 - name: full_backup | Take a full backup in each of the host's repositories
-  ansible.builtin.command:
-    cmd: >-
-      runuser --user postgres -- pgbackrest --stanza={{ cluster_plan.name | quote }} --repo={{ item }} --type=full
-      {{ '--expire-auto --repo{0}-retention-full=1 --repo{0}-retention-full-type=count'.format(item) if __pgbackrest_expire_others is defined else '' }}
-      {{ cluster_plan.pgbackrest.without_down | map('quote') | join(' ') }} backup
-    # The connection starts in root's home directory, which the postgres user cannot access.
-    chdir: /
-  loop: "{{ cluster_plan.pgbackrest.own_repositories }}"
-  register: __pgbackrest_backup
-  # pgBackRest does not wait for its lock, which a scheduled backup or expiry may hold.
-  until: __pgbackrest_backup is succeeded or 'unable to acquire lock' not in __pgbackrest_backup | string
-  retries: "{{ [__options.restore_timeout | default(3600) // 10, 1] | max }}"
-  delay: 10
-  changed_when: true
-  when: "'backup' in group_names or not __pgbackrest_in_recovery.value"
+  holdfast.persistence._pgbackrest_backup:
+    stanza: "{{ cluster_plan.name }}"
+    repositories: "{{ cluster_plan.pgbackrest.own_repositories }}"
+    arguments: "{{ cluster_plan.pgbackrest.without_down }}"
+    expire_others: "{{ __pgbackrest_expire_others is defined }}"
+    timeout: "{{ __options.restore_timeout | default(omit) }}"
+  when: cluster_plan.pgbackrest.own_repositories | length > 0 and ('backup' in group_names or not __pgbackrest_in_recovery.value)

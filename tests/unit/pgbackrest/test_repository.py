@@ -95,3 +95,14 @@ def test_replica_is_created_only_from_a_backup_on_the_current_timeline(backups, 
         repository.parse_pgbackrest_info(build_info_output(backups), "lab"), system, timeline
     )
     assert reason in found if reason else found == ""
+
+
+@pytest.mark.parametrize(
+    ("changes", "expected"),
+    [({}, True), ({"timeline": 1}, False), ({"type": "diff"}, False), ({"database": {"id": 0, "repo-key": 1}}, False)],
+    ids=["current", "before a restore", "differential", "before an upgrade"],
+)
+def test_only_a_full_backup_of_the_newest_timeline_is_current(changes, expected):
+    backup = build_backup("first", stop=1, **{"timeline": 3, **changes})
+    assert repository.has_current_full_backup(build_info_output([backup], "00000003000000000000000F")) is expected
+    assert not repository.has_current_full_backup(build_info_output([backup], None))
