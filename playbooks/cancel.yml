@@ -15,7 +15,7 @@
   tasks:
     - name: Find the work in progress
       ansible.builtin.command:
-        argv: [systemctl, show, --property=Id, --value, holdfast-task-*.scope]
+        argv: [systemctl, show, --property=Id, --value, holdfast-task-*]
       register: __cancel_units
       # The command only reads.
       changed_when: false
@@ -23,9 +23,9 @@
 
     - name: Stop the work
       ansible.builtin.systemd_service:
-        name: "holdfast-task-{{ item }}.scope"
+        name: "holdfast-task-{{ item }}"
         state: stopped
-      loop: "{{ __cancel_units.stdout | regex_findall('holdfast-task-(.+).scope') }}"
+      loop: "{{ __cancel_units.stdout | regex_findall('holdfast-task-(.+)') }}"
 
     - name: Summarize the cancellation
       ansible.builtin.debug:

@@ -75,7 +75,7 @@
   ansible.builtin.import_playbook: _site/valkey.yml
 
 - name: Restore PostgreSQL
-  hosts: postgresql
+  hosts: postgresql:backup
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true

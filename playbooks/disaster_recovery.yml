@@ -95,7 +95,7 @@
   ansible.builtin.import_playbook: _site/balancer.yml
 
 - name: Restore PostgreSQL
-  hosts: postgresql:valkey
+  hosts: postgresql:backup
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
@@ -106,14 +106,9 @@
     - name: Run the operation
       ansible.builtin.import_tasks: _operation/tasks/main.yml
 
-- name: Apply the inventory settings to the restored cluster
-  ansible.builtin.import_playbook: _site/patroni.yml
-
-- name: Verify that the new timeline is archived
-  ansible.builtin.import_playbook: _site/archiving.yml
-
-- name: Apply database and user settings
-  ansible.builtin.import_playbook: _site/balancer.yml
+# Neither monitoring nor Valkey needs the replicas, which can take hours to copy.
+- name: Deploy monitoring
+  ansible.builtin.import_playbook: _site/monitoring.yml
 
 - name: Deploy Valkey
   ansible.builtin.import_playbook: _site/valkey.yml
@@ -130,14 +125,32 @@
     - name: Run the operation
       ansible.builtin.import_tasks: _operation/tasks/main.yml
 
+- name: Wait for the replicas
+  hosts: postgresql:valkey
+  gather_facts: false
+  strategy: ansible.builtin.linear
+  become: true
+  vars:
+    __operation: disaster_recovery
+    __stage: wait_for_replicas
+  tasks:
+    - name: Run the operation
+      ansible.builtin.import_tasks: _operation/tasks/main.yml
+
+- name: Apply the inventory settings to the restored cluster
+  ansible.builtin.import_playbook: _site/patroni.yml
+
+- name: Verify that every member can use the archive
+  ansible.builtin.import_playbook: _site/archiving.yml
+
+- name: Apply database and user settings
+  ansible.builtin.import_playbook: _site/balancer.yml
+
 - name: Back up the restored cluster
   ansible.builtin.import_playbook: _restore_postgresql/back_up.yml
 
 - name: Schedule the backup jobs
   ansible.builtin.import_playbook: _site/backup_schedule.yml
-
-- name: Deploy monitoring
-  ansible.builtin.import_playbook: _site/monitoring.yml
 
 - name: Record the secrets and addresses in use
   ansible.builtin.import_playbook: _site/record_state.yml

@@ -16,7 +16,7 @@
   when: __options.restore_action != 'cleanup'
 
 - name: Restore PostgreSQL
-  hosts: "postgresql{{ ':!__left_out' if '__left_out' in groups else '' }}"
+  hosts: "postgresql:backup{{ ':!__left_out' if '__left_out' in groups else '' }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true

@@ -71,6 +71,13 @@ argument_specs:
           database and therefore invalid.
         type: bool
         default: false
+      restore_parallel_replicas:
+        description: >-
+          Whether replicas without data restore the backup at the same time as the primary, instead of copying the primary afterward. With auto,
+          they do so only from object storage, because they would compete with the primary for a backup host.
+        type: str
+        choices: [auto, always, never]
+        default: auto
       restore_timeout:
         description: Number of seconds without progress after which the restore fails. Its total duration is not limited.
         type: int

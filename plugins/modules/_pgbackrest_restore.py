@@ -31,6 +31,7 @@ options:
       - V(validate) checks directories and disk space. V(begin) records the plan.
       - V(stop_patroni) stops and disables Patroni.
       - V(restore) moves the current data aside and restores the backup. V(set_aside) prepares a replica for reinitialization.
+      - V(copy_replica) starts restoring the backup on an empty replica, and returns at once. V(cancel_copy) deletes that copy.
       - V(verify) replays WAL up to the recovery target on an isolated server, runs the probes and sets the passwords of O(users).
       - V(reset_dcs) removes the cluster from etcd. V(roll_back) moves the original data back into place.
       - V(record_absent) marks the members in O(absent) to be rebuilt.
@@ -39,7 +40,7 @@ options:
     type: list
     elements: str
     choices: [inspect, preview, check_dcs, plan, guard, validate, begin, stop_patroni,
-              restore, verify, reset_dcs, roll_back, record_absent, set_aside, serve, finish, cleanup]
+              copy_replica, cancel_copy, restore, verify, reset_dcs, roll_back, record_absent, set_aside, serve, finish, cleanup]
     required: true
   settings:
     description: The fields of C(RestoreSettings), most of which are in C(cluster_plan.patroni.restore_options).
@@ -89,6 +90,7 @@ EXAMPLES = r"""
 # Private module.
 """
 
+import contextlib
 import json
 import math
 import os
@@ -128,7 +130,17 @@ from ..module_utils.pgbackrest.restore_state import RestoreState, parse_member_f
 LOCK_SECONDS = 10
 READ_ONLY_STEPS = ("inspect", "preview", "check_dcs", "plan", "guard", "validate")
 # These steps advance the restore's phase in the state file.
-RECORDED_STEPS = ("begin", "restore", "verify", "reset_dcs", "roll_back", "set_aside", "serve", "finish")
+RECORDED_STEPS = (
+    "begin",
+    "copy_replica",
+    "restore",
+    "verify",
+    "reset_dcs",
+    "roll_back",
+    "set_aside",
+    "serve",
+    "finish",
+)
 
 
 def plan_restore(module: AnsibleModule, local: LocalRestoreHost, state: RestoreState) -> dict[str, Any]:
@@ -238,6 +250,8 @@ def choose_backup(module: AnsibleModule, local: LocalRestoreHost, state: Restore
     chosen = recovery.plan_recovery(found, request, version=local.settings.version, now=time.time(), members=members)
     return {
         "backup": chosen.backup.label,
+        "repository": chosen.backup.repository,
+        "first_timeline": chosen.backup.stop_timeline,
         "size": chosen.backup.size,
         "start": chosen.backup.start_lsn,
         "tablespaces": catalog.list_tablespaces(local.run_pgbackrest, chosen.backup),
@@ -306,9 +320,13 @@ def lock_state_directory(settings: RestoreSettings) -> None:
 def run_steps(module: AnsibleModule, local: LocalRestoreHost) -> dict[str, Any]:
     """Run the steps and return the module's result. Raises OperationError, OSError."""
     settings = local.settings
-    lock_state_directory(settings)
+    # A preview reads only the repositories, and comes before the step with which a rerun attaches.
+    if module.params["step"] != ["preview"]:
+        lock_state_directory(replace(settings, attaches=settings.attaches and not module.check_mode))
     remedy = "Check the disks and the repository, or increase restore_timeout. Then rerun the playbook"
-    with fail_if_stalled(settings.timeout, "The restore", remedy, [settings.data_dir]):
+    timeout = fail_if_stalled(settings.timeout, "The restore", remedy, [settings.data_dir])
+    # The read-only steps limit their own waits, such as the one for another primary's heartbeat.
+    with contextlib.nullcontext() if set(module.params["step"]) <= set(READ_ONLY_STEPS) else timeout:
         results = [run_step(module, local, step) for step in module.params["step"]]
     return {**results[-1], "changed": any(result.get("changed") for result in results)}
 
@@ -342,6 +360,8 @@ def apply_step(params: dict[str, Any], local: LocalRestoreHost, state: RestoreSt
     """Run a step that modifies the cluster, and return whether anything changed. Raises OperationError, OSError."""
     if step == "record_absent":
         local.record_absent_members(params["absent"])
+    elif step == "cancel_copy":
+        local.cancel_replica_copy()
     elif step == "stop_patroni":
         # If the backup is restored next, Patroni can finish exiting meanwhile.
         stop_patroni(local.server, wait="verify" not in params["step"])
@@ -362,7 +382,7 @@ def delete_preserved_data(local: LocalRestoreHost, *, check_mode: bool) -> dict[
 
 def main() -> None:
     """Run the module."""
-    steps = [*READ_ONLY_STEPS, *RECORDED_STEPS, "stop_patroni", "record_absent", "cleanup"]
+    steps = [*READ_ONLY_STEPS, *RECORDED_STEPS, "stop_patroni", "cancel_copy", "record_absent", "cleanup"]
     user = {"name": {"type": "str", "required": True}, "password": {"type": "str", "required": True, "no_log": True}}
     module = AnsibleModule(
         argument_spec={

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import functools
+import re
 import shutil
 import subprocess
 import time
@@ -27,8 +28,8 @@ ARCHIVE_TIMEOUT = 60
 PHASES = {
     "Deploy etcd": 15,
     "Restore PostgreSQL": 25,
-    "Deploy Patroni and PostgreSQL": 20,
     "Restore Valkey": 4,
+    "Deploy Patroni and PostgreSQL": 20,
     "Back up the restored cluster": 5,
 }
 
@@ -112,6 +113,9 @@ def test_total_loss(lab: Lab, store: object_stores.LockedStore, options: dict[st
     assert not lab.secrets.exists()
 
     recover(lab, options)
+    # Both replicas have restored the backup themselves, from the bucket.
+    logs = [host.check_output("journalctl --unit=patroni") for host in lab.hosts.values()]
+    assert sum("replica has been created using pgbackrest" in log for log in logs) == 2
     assert [write for write in ledger.lost() if write.ended < archived] == []
     catalog = {(one["engine"], one["repository"]) for one in backups.run(lab, "catalog")["backups"]}
     assert catalog >= {("postgresql", "main"), ("postgresql", "s3"), ("valkey", "local"), ("valkey", "files")}
@@ -159,8 +163,12 @@ def test_recovery_to_a_point_in_time(lab: Lab, options: dict[str, Any]) -> None:
         lab, "Cannot read repository 2", PLAYBOOK, confirm_restore="lab", pgbackrest_repositories=both
     )
     assert not lab.hosts["node1"].file("/etc/holdfast").exists
-    options["restore_target"] = f"{target}:00"
+    # The replicas must not replay the old timeline beyond the target.
+    options |= {"restore_target": f"{target}:00", "restore_parallel_replicas": "always"}
     recover(lab, options)
+    for name, host in lab.hosts.items():
+        assert lab.sql("SELECT name FROM marks", "orderdb", host=name) == "before"
+        assert not re.search("pg_rewind|using copy_site", host.check_output("journalctl --unit=patroni"))
     assert_converged(lab, options)
     assert lab.sql("SELECT name FROM marks", "orderdb") == "before"
 

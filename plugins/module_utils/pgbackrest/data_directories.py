@@ -90,6 +90,11 @@ class DataDirectories:
                     "Free disk space" + (", or overwrite the current data with restore_delta=true" if keep else ""),
                 )
 
+    def is_empty_and_renamable(self) -> bool:
+        """Return whether no location has any entry, and the owner can rename another directory to the data directory."""
+        is_renamable = self._is_owned_by_postgres(os.path.dirname(self._data)) and not is_mount_point(self._data)
+        return is_renamable and not any(map(_list_directory_entries, self._locations))
+
     def create_directory(self, path: str, *, declared: bool) -> None:
         """Create a directory and its parents if it is missing."""
         existing = _find_existing_ancestor(path)

@@ -27,6 +27,8 @@ _LONGEST_NAME = 63
 _LABEL = re.compile(r"^\d{8}-\d{6}F(_\d{8}-\d{6}[DI])?$")
 _RESTORED_SEGMENT = re.compile(r'restored log file "([0-9A-F]{24})" from archive')
 _RESTORE_COMMAND = re.compile(r"^restore_command = '(.*)'$", re.MULTILINE)
+ARCHIVE_SETTING = re.compile(r"^\s*(archive_(?:mode|command|library))\b.*\n?", re.MULTILINE | re.IGNORECASE)
+_RECOVERY_SETTING = re.compile(r"^(?:restore_command|recovery_target\w*) =.*\n?", re.MULTILINE)
 # Repositories record times in whole seconds.
 _RESOLUTION = 1
 # A clean shutdown writes its checkpoint to the first page of a segment that it does not archive.
@@ -426,6 +428,11 @@ def add_fetch_retries(configuration: str) -> str:
     """
     loop = r"for pause in 1 4 0; do \1; status=$?; [ $status -le 1 ] && break; sleep $pause; done; exit $status"
     return _RESTORE_COMMAND.sub(f"restore_command = '{loop}'", configuration)
+
+
+def remove_archive_settings(configuration: str) -> str:
+    """Return a restored postgresql.auto.conf without the archiving and recovery settings, which would override Patroni's."""
+    return _RECOVERY_SETTING.sub("", ARCHIVE_SETTING.sub("", configuration))
 
 
 def parse_replay_position(log: str) -> int:

@@ -31,7 +31,7 @@ from ..postgresql import postmaster, scram, unprivileged, wal_directory
 from ..postgresql.client import SOCKET_DIR, SqlClient
 from ..postgresql.sql import quote_identifier, quote_literal
 from ..reserved_users import LIMITED
-from . import catalog, clone, command_options, recovery, repository, restore_state, timelines
+from . import catalog, clone, command_options, recovery, replica_copy, repository, restore_state, timelines
 from .clone import CloneOptions
 from .data_directories import DataDirectories, find_linked_directories
 from .restore_state import (
@@ -63,8 +63,6 @@ _REPLAYED = (
     "coalesce(', last commit at ' || pg_last_xact_replay_timestamp(), '; the replayed WAL contained no commits')"
 )
 _AS_USER = ("setpriv", f"--reuid={USER}", f"--regid={USER}", "--init-groups", "--pdeathsig=KILL", "--")
-_ARCHIVING = re.compile(r"^\s*(archive_(?:mode|command|library))\b.*\n?", re.MULTILINE | re.IGNORECASE)
-_RECOVERY = re.compile(r"^(?:restore_command|recovery_target\w*) =.*\n?", re.MULTILINE)
 # VACUUM only warns about a table that the role does not own, which would keep its unmasked rows.
 _SKIPPED = r'WARNING: +(skipping|permission denied to vacuum) "(?!pg_)'
 _POSITION = "SELECT pg_walfile_name(pg_current_wal_lsn()), pg_current_wal_lsn() - '0/0'"
@@ -330,7 +328,7 @@ class IsolatedRecovery:
                 for path in filter(os.path.isfile, glob.glob(f"{glob.escape(self._data)}/{pattern}", recursive=True)):
                     os.unlink(path)
             path = f"{self._data}/postgresql.auto.conf"
-            replace_file(path, _RECOVERY.sub("", _ARCHIVING.sub("", read_text(path))), mode=0o600)
+            replace_file(path, recovery.remove_archive_settings(read_text(path)), mode=0o600)
 
     def _start_recovery(self, placeholders: Sequence[str], replay_bytes: int) -> None:
         environment = self._settings.repository_environment
@@ -506,6 +504,7 @@ class LocalRestoreHost:
         self.settings, self.server = settings, LocalPostgresServer(settings, SOCKET_DIR)
         self._data, self._state_file = settings.data_dir, f"{settings.state_dir}/state.json"
         self._declared = tuple(filter(None, (settings.data_dir, settings.wal_dir)))
+        self._copy = f"{settings.data_dir}.incomplete"
 
     def run_pgbackrest(self, arguments: Sequence[str]) -> str:
         """Run pgBackRest for the stanza and return its output. Raises OperationError."""
@@ -581,7 +580,7 @@ class LocalRestoreHost:
         self.server.stop()
         directories = self._build_data_directories(state)
         # create-replica would mistake the restored WAL and tablespaces for those of its interrupted copy.
-        directories.delete_directory(f"{self._data}.incomplete")
+        self.cancel_replica_copy()
         if self.settings.clone:
             # The previous clone's WAL segments can have the same names as those of the next.
             with run_as_user(USER), contextlib.suppress(FileNotFoundError):
@@ -601,6 +600,23 @@ class LocalRestoreHost:
                 directories.move_originals_aside(self._declared, reused)
         with run_as_user(USER), contextlib.suppress(FileNotFoundError):
             os.unlink(f"{self._data}/postmaster.pid")
+
+    def start_replica_copy(self, state: RestoreState) -> bool:
+        """Start restoring the backup next to the data directory. Return False if the host has files, which a rollback would need."""
+        if not self._build_data_directories(state).is_empty_and_renamable():
+            return False
+        self.cancel_replica_copy()
+        replica_copy.start_copy(self.settings.stanza, self._copy, state.plan)
+        return True
+
+    def cancel_replica_copy(self) -> None:
+        """Stop and delete any incomplete copy."""
+        replica_copy.cancel_copy(self._copy)
+        DataDirectories(self._data, {}, "").delete_directory(self._copy)
+
+    def approve_replica_copy(self, state: RestoreState) -> None:
+        """Let Patroni create the replica from that copy."""
+        replica_copy.approve_copy(self._copy, state.plan)
 
     def restore_backup(self, state: RestoreState) -> None:
         """Copy the backup into the directories."""
@@ -690,8 +706,13 @@ def _run_step_if_phase_allows(step: str, host: LocalRestoreHost, state: RestoreS
     elif step == "reset_dcs" and state.phase == VERIFIED:
         host.save_state(replace(state, dcs_reset=True))
         host.reset_dcs()
+    elif step == "copy_replica" and state.phase == PLANNED and state.copied_backup != state.plan["backup"]:
+        host.save_state(replace(state, copied_backup=""))
+        if not host.start_replica_copy(state):
+            return False
+        host.save_state(replace(state, copied_backup=state.plan["backup"]))
     elif step == "set_aside" and state.phase == PLANNED:
-        host.move_data_aside(state)
+        (host.approve_replica_copy if state.copied_backup == state.plan["backup"] else host.move_data_aside)(state)
         host.save_state(replace(state, phase=REBUILDING))
     else:
         return False
@@ -704,7 +725,7 @@ def _inspect_data_directory(server: LocalPostgresServer, data: str) -> dict[str,
         return {}
     facts: dict[str, Any] = {"protected": not os.path.exists(f"{data}/{clone.MARKER}")}
     with run_as_user(USER):
-        overrides = sorted({name.lower() for name in _ARCHIVING.findall(read_text(f"{data}/postgresql.auto.conf"))})
+        names = recovery.ARCHIVE_SETTING.findall(read_text(f"{data}/postgresql.auto.conf"))
     try:
         lines = run_as_postgres(f"{server.settings.bin_dir}/pg_controldata", data).splitlines()
     except OperationError:
@@ -718,7 +739,7 @@ def _inspect_data_directory(server: LocalPostgresServer, data: str) -> dict[str,
         "timeline": max(map(int, numbers)),
         "position": max(map(repository.parse_lsn, positions)),
         "primary": not os.path.exists(f"{data}/standby.signal"),
-        "overrides": overrides,
+        "overrides": sorted({name.lower() for name in names}),
     }
     if control["Database cluster state"] == "in production":
         # A primary that has crashed has never archived its last segment.

@@ -31,7 +31,8 @@ class RestoreState:
     """One host's record of a restore.
 
     serial orders restores. id names the preserved directories. host is the restore host. request contains the operator's options, and
-    plan is the planner's result. locations maps this host's directories to their links in the data directory.
+    plan is the planner's result. locations maps this host's directories to their links in the data directory. copied_backup is the
+    label of the backup that this replica has started to restore by itself.
     """
 
     serial: int = 0
@@ -43,6 +44,7 @@ class RestoreState:
     request: Mapping[str, Any] = field(default_factory=dict)
     plan: Mapping[str, Any] = field(default_factory=dict)
     locations: Mapping[str, str] = field(default_factory=dict)
+    copied_backup: str = ""
 
 
 @dataclass(frozen=True)

@@ -7,10 +7,11 @@
 
 - name: remove | Stop Patroni and PostgreSQL, and delete their configuration and data
   holdfast.persistence._service:
-    absent_units: [patroni.service]
+    absent_units: [patroni.service, holdfast-task-replica.service]
     absent_paths:
       - "{{ cluster_plan.patroni.data_dir }}"
       - "{{ cluster_plan.patroni.data_dir }}.incomplete"
+      - "{{ cluster_plan.patroni.data_dir }}.incomplete.json"
       - "{{ cluster_plan.patroni.wal_path or cluster_plan.patroni.data_dir }}"
       - /etc/patroni/config.yml
       - /etc/holdfast/tuning.json

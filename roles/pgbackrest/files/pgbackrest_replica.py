@@ -6,6 +6,8 @@
 
 Patroni calls this script (`create_replica_methods`) with --scope, --role, --datadir and --connstring. On exit status 1, Patroni falls
 back to the next method, which clones the primary.
+
+A restore calls it with --backup while the primary is still being restored; see module_utils/pgbackrest/replica_copy.py.
 """
 
 from __future__ import annotations
@@ -21,7 +23,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.host.progress
     PGBACKREST_PROGRESS_OPTION,
 )
 from ansible_collections.holdfast.persistence.plugins.module_utils.host.progress.output_tracker import run_with_progress
-from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import repository
+from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import replica_copy, repository
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql import wal_directory
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql.client import SqlClient
 
@@ -54,34 +56,47 @@ def find_backup_problem(scope: str, connstring: str) -> str:
         return str(error).strip()
 
 
+def restore_backup(scope: str, data_dir: str, *options: str) -> None:
+    """Run pgBackRest with additional options. Raises OperationError, OSError."""
+    os.makedirs(data_dir, mode=0o700, exist_ok=True)
+    command = ["pgbackrest", f"--stanza={scope}", f"--pg1-path={data_dir}", "--type=standby", *options]
+    status, reported = run_with_progress(
+        [*command, PGBACKREST_PROGRESS_OPTION, "restore"], "Copying data from a backup"
+    )
+    if status:
+        raise OperationError(reported)
+
+
+def create_replica(scope: str, data_dir: str, connstring: str) -> None:
+    """Finish the copy that a restore has approved, or else restore the newest backup. Raises OperationError, OSError."""
+    if approved := replica_copy.read_approval(data_dir):
+        # pgBackRest writes this file last.
+        if not os.path.exists(f"{data_dir}/global/pg_control"):
+            restore_backup(scope, data_dir, *replica_copy.build_restore_options(*approved["backup"]))
+        replica_copy.prepare_for_replay(data_dir, range(*approved["timelines"]))
+    elif reason := find_backup_problem(scope, connstring):
+        raise OperationError(reason)
+    else:
+        restore_backup(scope, data_dir)
+    if wal_dir := read_json(SETTINGS)["wal_dir"]:
+        wal_directory.create_wal_directory(data_dir, wal_dir)
+
+
 def main() -> int:
     """Create the replica and return the exit status."""
-    parser = argparse.ArgumentParser(prog="pgbackrest-replica", description="Create a replica from the newest backup.")
-    for name in ("scope", "datadir", "connstring"):
+    parser = argparse.ArgumentParser(prog="pgbackrest-replica", description="Create a replica from a backup.")
+    for name in ("scope", "datadir"):
         parser.add_argument(f"--{name}", required=True)
+    source = parser.add_mutually_exclusive_group(required=True)
+    source.add_argument("--connstring")
+    source.add_argument("--backup", nargs=2, metavar=("REPOSITORY", "LABEL"), help="only copy this backup")
     options, _others = parser.parse_known_args()
-    reason = find_backup_problem(options.scope, options.connstring)
-    if reason:
-        print(f"pgbackrest-replica: Cannot create the replica from a backup: {reason}", file=sys.stderr)
-        return 1
-    os.makedirs(options.datadir, mode=0o700, exist_ok=True)
-    command = [
-        "pgbackrest",
-        f"--stanza={options.scope}",
-        f"--pg1-path={options.datadir}",
-        "--type=standby",
-        PGBACKREST_PROGRESS_OPTION,
-        "restore",
-    ]
-    status, reported = run_with_progress(command, "Copying data from the newest backup")
-    if status:
-        print(reported, file=sys.stderr)
-        return 1
-    wal_dir = read_json(SETTINGS)["wal_dir"]
     try:
-        if wal_dir:
-            wal_directory.create_wal_directory(options.datadir, wal_dir)
+        if options.backup:
+            restore_backup(options.scope, options.datadir, *replica_copy.build_restore_options(*options.backup))
+        else:
+            create_replica(options.scope, options.datadir, options.connstring)
     except (OperationError, OSError) as error:
-        print(f"pgbackrest-replica: Cannot set up the WAL directory: {error}", file=sys.stderr)
+        print(f"pgbackrest-replica: Cannot create the replica from a backup: {error}", file=sys.stderr)
         return 1
     return 0

@@ -15,9 +15,10 @@ from pathlib import Path
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.errors import OperationError
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import data_directories
-from support.servers.run_module import fail_module, finish, start
+from support.servers.run_module import fail_module, finish, run_module, start
 
 pytestmark = [pytest.mark.test, pytest.mark.skipif(os.geteuid() != 0, reason="changes owners")]
+PREVIEW = {"sources": "[]", "restore": {"request": {"type": "unknown", "target": ""}}}
 OWNER, SUFFIX = "nobody", ".before-1"
 
 
@@ -121,6 +122,8 @@ def test_step_waits_for_one_that_a_killed_run_left_behind(tmp_path: Path) -> Non
     options = {"step": "inspect", "settings": settings | {"state_dir": str(tmp_path), "timeout": 1}}
     attached = start("_pgbackrest_restore", {**options, "settings": options["settings"] | {"attaches": True}})
     assert "To stop it, run cancel.yml" in fail_module("_pgbackrest_restore", options)
+    # disaster_recovery.yml previews the restore before it attaches.
+    assert run_module("_pgbackrest_restore", {**options, "step": "preview", **PREVIEW})["problem"]
     assert attached.poll() is None
     os.close(descriptor)
     assert finish(attached)["host"]["name"] == "a"

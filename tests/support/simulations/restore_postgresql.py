@@ -60,6 +60,7 @@ class Member:
     def __init__(self, name: str, cluster: Hosts) -> None:
         self.name, self.cluster, self.state = name, cluster, restore_state.RestoreState()
         self.data: Any = None
+        self.copied: str | None = None
         self.kept: dict[str, Any] = {}
         self.running, self.started = False, False
 
@@ -88,6 +89,17 @@ class Member:
         self.kept.setdefault(state.id, self.data)
         self.cluster.allow_interruption()
         self.data, self.started = None, False
+
+    def start_replica_copy(self, state: restore_state.RestoreState) -> bool:
+        assert self.data is None
+        self.copied = None
+        self.cluster.allow_interruption()
+        self.copied = state.plan["backup"]
+        return True
+
+    def approve_replica_copy(self, state: restore_state.RestoreState) -> None:
+        assert self.copied == self.cluster.find_leader().state.plan["backup"], "the copy is not of the primary's backup"
+        self.cluster.allow_interruption()
 
     def restore_backup(self, state: restore_state.RestoreState) -> None:
         self.cluster.allow_interruption()
@@ -139,7 +151,10 @@ class Hosts(Simulation):
         self.backups: dict[str, tuple[Backup, DataDirectory]] = {}
         self.password, self.passes_probe, self.dcs = 0, True, False
         self.groups = dict.fromkeys(("all", "postgresql"), ("a", "b", "c"))
-        self.inventory, self.options = {"cluster_name": "lab"}, {"confirm_restore": "lab"}
+        self.inventory, self.options = (
+            {"cluster_name": "lab"},
+            {"confirm_restore": "lab", "restore_parallel_replicas": "always"},
+        )
         self.members = [Member(name, self) for name in self.groups["all"]]
         self.members[0].data = DataDirectory()
         self.start(self.members)
@@ -195,9 +210,12 @@ class Hosts(Simulation):
             if name == "stop_patroni":
                 self.allow_interruption()
                 member.running = False
-            elif name not in ("check_dcs", "validate", "record_absent", "cleanup"):
+            elif name not in ("check_dcs", "validate", "cancel_copy", "record_absent", "cleanup"):
                 restore_host.run_step_and_record_phase(name, cast(restore_host.LocalRestoreHost, member), state)
         return {"recovery_point": "LSN 0/1"} if names == ["serve"] else {}
+
+    def apply_pgbackrest(self, host: str, variables: Values) -> None:
+        assert self.find_leader(), "the stanza needs a running primary"
 
     def raw(self, host: str, arguments: Values) -> None:
         self.start([self._find_member(host)])
@@ -277,7 +295,7 @@ class Hosts(Simulation):
             recovery.parse_recovery_target(state.request["type"], state.request["target"])
         )
         chosen = recovery.plan_recovery(found, request, version="17", now=next(self.clock), members=members)
-        return {**asdict(chosen), "backup": chosen.backup.label}
+        return {**asdict(chosen), "backup": chosen.backup.label, "repository": 1}
 
     def play(self, action: str, target: str = "", fault: Fault | None = None) -> None:
         """Run restore_postgresql.yml."""

@@ -86,3 +86,16 @@ def test_unreadable_repository_is_rejected_even_if_another_has_a_backup() -> Non
     assert list(preconditions.check_backups_restorable(previews)) == []
     previews["backup1"]["unreadable"] = True
     assert list(preconditions.check_backups_restorable(previews)) == ["backup1: Cannot read repository 2."]
+
+
+@pytest.mark.parametrize("choice", ["always", "never"])
+def test_archiving_and_valkey_do_not_wait_for_the_replicas(choice: str) -> None:
+    hosts = Hosts()
+    hosts.run(restore_parallel_replicas=choice)
+    steps = hosts.list_steps()
+    names = [name for name, _hosts in steps]
+    order = ["Start the primary", "Start archiving WAL", RESTORE_VALKEY, "Wait for the other members to start"]
+    assert [name for name in names if name in order] == order
+    assert "backup1" in dict(steps)["Start archiving WAL"]
+    # Only a replica that replays the archive needs it first. Any other must start even if archiving is broken.
+    assert (names.index("Start archiving WAL") < names.index("Start the other members")) is (choice == "always")

@@ -15,6 +15,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest.re
 )
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations.restore_postgresql.planner import (
     RestoreAssignments,
+    list_parallel_replicas,
     plan_restore,
     plan_rollback,
 )
@@ -78,7 +79,7 @@ def test_member_that_is_down_is_recorded_for_recloning():
     hosts = Hosts()
     hosts.groups, hosts.members[2].running = {**hosts.groups, "__left_out": ["c"]}, False
     hosts.run()
-    calls = [task.arguments for _stage, _step, _host, task in hosts.calls]
+    calls = [task.arguments for _stage, _step, _host, task in hosts.calls if task]
     assert [call["absent"] for call in calls if call.get("step") == ["record_absent"]] == [["c"]]
 
 
@@ -197,3 +198,22 @@ def test_rollback_starts_nothing_on_empty_hosts():
 def test_unsafe_action_is_rejected(action, hosts, message):
     with pytest.raises(OperationError, match=message):
         plan_rollback(hosts) if action == "rollback" else plan_restore(hosts, LATEST)
+
+
+@pytest.mark.parametrize(
+    ("choice", "kind", "request_", "expected"),
+    [
+        ("auto", "s3", LATEST, ["b"]),
+        ("auto", "azure", LATEST, ["b"]),
+        ("auto", "host", LATEST, []),
+        ("always", "host", LATEST, ["b"]),
+        ("never", "s3", LATEST, []),
+        ("always", "s3", {**LATEST, "source": "production"}, []),
+    ],
+)
+def test_only_empty_replicas_restore_in_parallel(choice, kind, request_, expected):
+    hosts = [MemberFacts("a", system_identifier=7, timeline=2), MemberFacts("b"), MemberFacts("c", system_identifier=7)]
+    work = plan_restore(hosts, request_, new_id="one")
+    work = replace(work, state=replace(work.state, plan={"repository": 2}))
+    repositories = [{"number": 1, "type": "s3"}, {"number": 2, "type": kind}]
+    assert list_parallel_replicas(work, hosts, choice, repositories) == expected

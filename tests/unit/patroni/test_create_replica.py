@@ -46,3 +46,19 @@ def test_canceled_copy_stops(tmp_path: Path) -> None:
     assert create(tmp_path, "kill $PPID && sleep 5 && touch survived") == 1
     assert create(tmp_path) == 0
     assert not (tmp_path / "survived").exists()
+
+
+@pytest.mark.parametrize(
+    ("is_approved", "then", "is_kept"), [(True, "true", True), (False, "true", False), (True, "false", False)]
+)
+def test_copy_of_a_restore_is_used_only_with_approval(
+    tmp_path: Path, is_approved: bool, then: str, is_kept: bool
+) -> None:
+    (tmp_path / "data.incomplete").mkdir()
+    (tmp_path / "data.incomplete/restored").touch()
+    if is_approved:
+        (tmp_path / "data.incomplete.json").touch()
+    # After a failure, Patroni calls the next method.
+    assert create(tmp_path, then) == 0 or create(tmp_path) == 0
+    assert (tmp_path / "data/restored").exists() is is_kept
+    assert {path.name for path in tmp_path.iterdir()} == {"data", "wal"}

@@ -9,7 +9,7 @@ from ....module_utils.pgbackrest.clone import CloneOptions
 from ....module_utils.pgbackrest.restore_state import DONE, parse_member_facts
 from ..framework import Context, OperatorMessage, Procedure, Stage
 from ..restore_postgresql.preconditions import raise_if_problems
-from ..restore_postgresql.procedure import restore_cluster
+from ..restore_postgresql.procedure import restore_cluster, wait_for_members
 from ..restore_postgresql.steps import inspect_members
 from ..shared_steps import probe_hosts
 from . import preconditions, steps
@@ -44,7 +44,8 @@ def run(context: Context) -> Procedure:
     clone = CloneOptions(
         source["cluster_name"], sql, pgbackrest["spool_dir"], pgbackrest["restore_process_max"], source
     )
-    work, recovery_point = yield from restore_cluster(context, context.options["restore_unfinished"], clone)
+    work = yield from restore_cluster(context, context.options["restore_unfinished"], clone)
+    recovery_point = yield from wait_for_members(context, work)
 
     context = yield Stage("finish")
     yield steps.finish_clone(work.to_finish, {"restore": asdict(work.state)})

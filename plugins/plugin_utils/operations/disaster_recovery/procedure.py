@@ -15,7 +15,7 @@ from ...model.cluster import select_backup_host
 from ..framework import Context, OperatorMessage, Procedure, Stage, Step, Values, join_sentences
 from ..restore_postgresql import steps as restore_steps
 from ..restore_postgresql.preconditions import raise_if_problems
-from ..restore_postgresql.procedure import restore_cluster
+from ..restore_postgresql.procedure import restore_cluster, wait_for_members
 from ..shared_steps import probe_hosts
 from . import preconditions, steps
 
@@ -62,12 +62,8 @@ def run(context: Context) -> Procedure:
     yield _save_recovery_record(context, record)
 
     context = yield Stage("restore_postgresql")
-    has_restored = False
-    if needs_postgresql and not is_preview:
-        # A recovery never replaces data, so a rerun can only mean to resume. The report says so.
-        work, point = yield from restore_cluster(context, "auto")
-        record["postgresql"], has_restored = {"point": point, "restore": {"id": work.state.id}}, bool(work.to_restore)
-    yield _save_recovery_record(context, record)
+    # A recovery never replaces data, so a rerun can only mean to resume. The report says so.
+    work = (yield from restore_cluster(context, "auto")) if needs_postgresql and not is_preview else None
 
     context = yield Stage("restore_valkey")
     if needs_valkey and not is_preview:
@@ -77,12 +73,17 @@ def run(context: Context) -> Procedure:
                 record["valkey"] = f"{keys} as of {moment} (backup {result['label']})"
     yield _save_recovery_record(context, record)
 
+    context = yield Stage("wait_for_replicas")
+    if work:
+        record["postgresql"] = {"point": (yield from wait_for_members(context, work)), "restore": {"id": work.state.id}}
+    yield _save_recovery_record(context, record)
+
     context = yield Stage("finish")
     if failed := ", ".join(name for name in context.managed_hosts if name not in context.hosts):
         raise OperationError(f"The recovery failed on {failed}", "Fix the error above, then rerun the playbook")
     if not is_preview:
         yield restore_steps.mark_restore_finished(members, {"restore": record["postgresql"]["restore"]})
-        report = _summarize_recovery(record, has_restored, context.plan["secrets_dir"])
+        report = _summarize_recovery(record, bool(work and work.to_restore), context.plan["secrets_dir"])
         engines = (f"PostgreSQL was recovered to {report['postgresql']}.", f"Valkey: {report['valkey']}.")
         yield OperatorMessage(report, summary=join_sentences(*engines, *report["warnings"], report["applications"]))
     yield steps.delete_recovery_record(context.hosts)

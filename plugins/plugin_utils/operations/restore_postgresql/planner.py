@@ -151,6 +151,21 @@ def plan_rollback(hosts: Sequence[MemberFacts]) -> RestoreAssignments:
     return replace(work, primary_to_start=first, replicas_to_start=[name for name in names if name not in first])
 
 
+def list_parallel_replicas(
+    work: RestoreAssignments, hosts: Sequence[MemberFacts], choice: str, repositories: Sequence[Mapping[str, Any]]
+) -> list[str]:
+    """Return the replicas that restore the backup at the same time as the primary. choice is the value of restore_parallel_replicas."""
+    number = work.state.plan.get("repository")
+    # The replicas would share a backup host's disks and network with the primary, and so delay the first write.
+    is_shared = not any(one["number"] == number and one["type"] in ("s3", "azure") for one in repositories)
+    # A clone's backup has the source's system identifier and unmasked data.
+    if not (number and work.to_restore) or "source" in work.state.request:
+        return []
+    if choice == "never" or (choice == "auto" and is_shared):
+        return []
+    return [host.name for host in hosts if host.name in work.to_set_aside and not host.system_identifier]
+
+
 def _add_hosts_to_stop(work: RestoreAssignments, hosts: Sequence[MemberFacts]) -> RestoreAssignments:
     replicas, primaries = ([host.name for host in hosts if host.primary == role] for role in (False, True))
     return replace(work, replicas_to_stop=replicas, primaries_to_stop=primaries)

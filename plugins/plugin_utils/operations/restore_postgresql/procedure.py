@@ -32,7 +32,8 @@ CACHE_WARNING = (
 def run(context: Context) -> Procedure:
     """Restore, roll back or clean up, depending on restore_action."""
     options, action = context.options, context.options["restore_action"]
-    work, recovery_point = yield from restore_cluster(context, options["restore_unfinished"])
+    work = yield from restore_cluster(context, options["restore_unfinished"])
+    recovery_point = yield from wait_for_members(context, work)
     context = yield Stage("finish")
     yield steps.mark_restore_finished(work.to_finish, {"restore": asdict(work.state)})
     if action == "cleanup":
@@ -60,8 +61,8 @@ def run(context: Context) -> Procedure:
 
 def restore_cluster(
     context: Context, choice: str, clone: CloneOptions | None = None
-) -> Generator[Request, Any, tuple[RestoreAssignments, str]]:
-    """Replace the data and start all members. Return the work and, if the restore host is running, the recovery point.
+) -> Generator[Request, Any, RestoreAssignments]:
+    """Replace the data, start the primary and its archiving, and return the work while the replicas are still being copied.
 
     choice is the value of restore_unfinished.
     """
@@ -99,8 +100,11 @@ def restore_cluster(
     # The replicas have stopped, so this causes no failover.
     yield steps.stop_primary([name for name in work.primaries_to_stop if name not in work.to_restore], restore)
     if context.check_mode:
-        return work, ""
+        return work
     yield apply_roles("Configure Patroni on new hosts", work.to_configure, "patroni/configure", reloads=False)
+    repositories = context.plan["pgbackrest"]["repositories"]
+    parallel = planner.list_parallel_replicas(work, hosts, options["restore_parallel_replicas"], repositories)
+    yield steps.start_replica_copies(parallel, restore)
     yield steps.restore_backup(work.to_restore, restore, work)
     yield steps.roll_back_restore(work.to_roll_back, restore)
     if flushes_cache:
@@ -109,10 +113,25 @@ def restore_cluster(
     yield steps.start_primary(work.primary_to_start, work)
     yield steps.record_absent_members(members[:1] if is_restore and absent else [], {**restore, "absent": absent})
     yield steps.move_data_dir_aside(work.to_set_aside, restore)
-    yield steps.start_replicas(work.replicas_to_start)
+    # A replica that replays the archive must find the primary's timeline there, or it would follow the previous one too far.
+    copying = {*parallel, *(host.name for host in hosts if host.state.id == work.state.id and host.state.copied_backup)}
+    yield steps.start_replicas([name for name in work.replicas_to_start if name not in copying])
+    # Until every repository has the stanza, the primary keeps all of its WAL.
+    if is_restore and work.primary_to_start and context.plan["archiving"]:
+        archivers = dict.fromkeys([*context.list_play_hosts("backup"), *work.primary_to_start])
+        yield apply_roles("Start archiving WAL", list(archivers), "pgbackrest/stanza")
+    yield steps.start_replicas([name for name in work.replicas_to_start if name in copying])
+    return work
+
+
+def wait_for_members(context: Context, work: RestoreAssignments) -> Generator[Request, Any, str]:
+    """Wait for the replicas that restore_cluster has started. Return the recovery point, if the restore host is running."""
+    if context.check_mode:
+        return ""
     yield steps.wait_for_replicas(work.replicas_to_start)
-    results = yield steps.record_members_running(members if is_restore else [], restore)
-    return work, results.get(restore_host, {}).get("recovery_point", "")
+    members = context.list_play_hosts("postgresql") if context.options["restore_action"] == "restore" else []
+    results = yield steps.record_members_running(members, {"restore": asdict(work.state)})
+    return results.get(work.state.host, {}).get("recovery_point", "")
 
 
 def _plan_requested_action(
@@ -142,6 +161,6 @@ def _describe_restore_plan(work: RestoreAssignments) -> str:
     kept = f"Any existing data will be preserved as *.before-{state.id}."
     return (
         f"Restoring {state.host} to {restore_state.describe_recovery_target(state.request)} from backup {state.plan['backup']} on timeline"
-        f" {state.plan['timeline']}. The other hosts will then be cloned from this host."
+        f" {state.plan['timeline']}. The other hosts will then follow this host."
         f" {'This restore cannot be rolled back.' if state.delta else kept}"
     )

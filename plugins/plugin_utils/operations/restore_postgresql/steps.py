@@ -36,6 +36,7 @@ def define_module_step(name: str, *module_steps: str) -> Callable[[Sequence[str]
 inspect_members = define_module_step("Inspect the data directories", "inspect")
 check_disk_space = define_module_step("Check directories and disk space", "validate")
 stop_primary = define_module_step("Stop Patroni on the primary", "stop_patroni")
+start_replica_copies = define_module_step("Start restoring the backup on the empty replicas", "copy_replica")
 roll_back_restore = define_module_step("Roll back to the original data", "roll_back")
 record_absent_members = define_module_step("Record the members to be recloned by site.yml", "record_absent")
 move_data_dir_aside = define_module_step("Move the replica data directories aside", "set_aside")
@@ -58,6 +59,7 @@ def stop_replicas(host: StepHost, restore: Values, work: RestoreAssignments) -> 
     """The alerts stay suppressed until the run ends."""
     yield SUPPRESS_PRIMARY_ALERTS
     hosts_by_step = {"begin": work.to_record, "stop_patroni": work.replicas_to_stop}
+    hosts_by_step["cancel_copy"] = work.replicas_to_stop if work.to_roll_back else []
     if names := [name for name, hosts in hosts_by_step.items() if host.name in hosts]:
         yield build_restore_task(host, names, restore)
 
