@@ -10,7 +10,8 @@ import random
 import shlex
 import signal
 import subprocess
-from collections.abc import Mapping, Sequence
+import time
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
@@ -123,8 +124,17 @@ def run(words: Sequence[str], environment: Mapping[str, str], cwd: Path = ROOT) 
     return PlaybookRun(done.returncode, done.stdout, done.stderr)
 
 
-def interrupt(words: Sequence[str], environment: Mapping[str, str], seconds: float, after: str) -> InterruptedRun:
-    """Run a command line and kill it, as when the controller is lost; modules that it started on hosts keep running."""
+def interrupt(
+    words: Sequence[str],
+    environment: Mapping[str, str],
+    seconds: float,
+    after: str,
+    until: Callable[[], object] = lambda: True,
+) -> InterruptedRun:
+    """Run a command line and kill it, as when the controller is lost; modules that it started on hosts keep running.
+
+    The seconds count from the play or task named `after`, and from when `until` is true.
+    """
     # Otherwise Ansible prints a task's name only with its first result.
     environment = {**environment, "ANSIBLE_DISPLAY_SKIPPED_HOSTS": "true"}
     process = subprocess.Popen(
@@ -134,6 +144,8 @@ def interrupt(words: Sequence[str], environment: Mapping[str, str], seconds: flo
     output = b""
     while after and f" [{after}]".encode() not in output and (more := os.read(process.stdout.fileno(), 1 << 16)):
         output += more
+    while process.poll() is None and not until():
+        time.sleep(0.1)
     killed = False
     try:
         rest, _nothing = process.communicate(timeout=seconds)

@@ -57,7 +57,8 @@ def create_staging_host(lab: Lab) -> tuple[Lab, dict[str, Any]]:
     """Replace the lab with a bare host that has a writable copy of its repository. Return it and the variables of clone.yml."""
     clone = Lab.load([INVENTORIES / "sites/staging"])
     create_hosts(clone)
-    copy = f"docker cp {lab.name}-backup1:/var/lib/pgbackrest - | docker cp - {lab.name}-node4:/srv"
+    source_host = "backup1" if "backup1" in lab.all_hosts else "node1"
+    copy = f"docker cp {lab.name}-{source_host}:/var/lib/pgbackrest - | docker cp - {lab.name}-node4:/srv"
     subprocess.run(["bash", "-o", "pipefail", "-c", copy], check=True)
     subprocess.run(["docker", "kill", *(f"{lab.name}-{host}" for host in lab.all_hosts)], check=True)
     clone.hosts["node4"].check_output(f"mv /srv/pgbackrest {MOUNT} && chmod -R a+rwX {MOUNT}")

@@ -15,6 +15,7 @@ import hmac
 import http.client
 import ipaddress
 import json
+import os
 import socket
 import ssl
 import subprocess
@@ -169,6 +170,32 @@ def run_locked_store(
             if not keys:
                 raise RuntimeError(f"the store ended: {(directory / 'locked.log').read_text()[-2000:]}")
             yield LockedStore(address, port, certificate, json.loads(keys))
+        finally:
+            process.terminate()
+
+
+@contextlib.contextmanager
+def run_minio(address: str, directory: Path, port: int = LOCKED_PORT) -> Iterator[LockedStore]:
+    """Run the `minio` program on the PATH, for amounts of data that the emulators cannot hold. It keeps any bucket in `directory`."""
+    _create_certificates(address, directory)
+    for source, name in (("cert.pem", "public.crt"), ("key.pem", "private.key")):
+        (directory / name).write_bytes((directory / source).read_bytes())
+    (directory / "data/locked").mkdir(parents=True, exist_ok=True)
+    keys = ["owner-of-the-benchmark", "the-key-of-a-benchmark"]
+    settings = {
+        "MINIO_ROOT_USER": keys[0],
+        "MINIO_ROOT_PASSWORD": keys[1],
+        "MINIO_UPDATE": "off",
+        "MINIO_BROWSER": "off",
+    }
+    command = ["minio", "server", f"--address={address}:{port}", f"--certs-dir={directory}", f"{directory}/data"]
+    with (
+        (directory / "minio.log").open("w") as log,
+        subprocess.Popen(command, env=os.environ | settings, stdout=log, stderr=log) as process,
+    ):
+        try:
+            wait_for_store(address, port, directory)
+            yield LockedStore(address, port, directory / "cert.pem", {"hosts": keys})
         finally:
             process.terminate()
 
