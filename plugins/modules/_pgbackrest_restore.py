@@ -31,7 +31,7 @@ options:
       - V(validate) checks directories and disk space. V(begin) records the plan.
       - V(stop_patroni) stops and disables Patroni.
       - V(restore) moves the current data aside and restores the backup. V(set_aside) prepares a replica for reinitialization.
-      - V(copy_replica) starts restoring the backup on an empty replica, and returns at once. V(cancel_copy) deletes that copy.
+      - V(copy_replica) starts restoring the backup on an empty replica, and returns at once. V(cancel_copy) stops that copy.
       - V(verify) replays WAL up to the recovery target on an isolated server, runs the probes and sets the passwords of O(users).
       - V(reset_dcs) removes the cluster from etcd. V(roll_back) moves the original data back into place.
       - V(record_absent) marks the members in O(absent) to be rebuilt.

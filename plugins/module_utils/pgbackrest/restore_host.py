@@ -581,6 +581,7 @@ class LocalRestoreHost:
         directories = self._build_data_directories(state)
         # create-replica would mistake the restored WAL and tablespaces for those of its interrupted copy.
         self.cancel_replica_copy()
+        directories.delete_directory(self._copy)
         if self.settings.clone:
             # The previous clone's WAL segments can have the same names as those of the next.
             with run_as_user(USER), contextlib.suppress(FileNotFoundError):
@@ -603,16 +604,17 @@ class LocalRestoreHost:
 
     def start_replica_copy(self, state: RestoreState) -> bool:
         """Start restoring the backup next to the data directory. Return False if the host has files, which a rollback would need."""
-        if not self._build_data_directories(state).is_empty_and_renamable():
+        directories = self._build_data_directories(state)
+        if not directories.is_empty_and_renamable():
             return False
         self.cancel_replica_copy()
+        directories.delete_directory(self._copy)
         replica_copy.start_copy(self.settings.stanza, self._copy, state.plan)
         return True
 
     def cancel_replica_copy(self) -> None:
-        """Stop and delete any incomplete copy."""
+        """Stop that copy. create-replica deletes it later, together with its tablespaces and WAL, which it finds through the copy."""
         replica_copy.cancel_copy(self._copy)
-        DataDirectories(self._data, {}, "").delete_directory(self._copy)
 
     def approve_replica_copy(self, state: RestoreState) -> None:
         """Let Patroni create the replica from that copy."""
