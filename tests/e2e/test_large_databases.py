@@ -106,6 +106,7 @@ def test_member_that_missed_a_restore_is_copied_once(lab: Lab) -> None:
     lab.play("restore_postgresql", confirm_restore=lab.cluster, cluster_hosts_down=[name])
     # The backup is then on an earlier timeline, so the member is copied with pg_basebackup.
     lab.play("switchover", cluster_hosts_down=[name])
+    returned = int(time.time())
     subprocess.run(["docker", "start", f"{lab.name}-{name}"], check=True)
     wait_until_booted(lab)
     throttle(lab, name, 14 * TIMEOUT)
@@ -114,7 +115,8 @@ def test_member_that_missed_a_restore_is_copied_once(lab: Lab) -> None:
     assert_only_a_stall_times_out(lab, name, select_processes(lab, name, "pg_basebackup"), "creating replica")
     assert_slow_start_succeeds(lab)
     assert lab.play("site", "--tags=patroni").changes == {}
-    assert lab.hosts[name].check_output("journalctl -u patroni -S -10min").count("Removing data directory") == 1
+    journal = lab.hosts[name].check_output(f"journalctl --unit=patroni --since=@{returned}")
+    assert journal.count("replica has been created") == 1
 
 
 def test_crash_recovery_times_out_only_without_progress(lab: Lab) -> None:
