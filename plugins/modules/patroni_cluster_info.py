@@ -229,10 +229,10 @@ def check_cluster_expectations(
 
 
 def query_own_status(client: PatroniClient) -> PatroniMemberStatus | None:
-    """Return the status of the member at the URL, or None if it does not respond. Raises OperationError."""
+    """Return the status of the member at the URL, or None if it reports none. That must not hide why the wait failed."""
     try:
         return parse_member_status(client.get_allowing_503())
-    except PatroniError:
+    except (OperationError, PatroniError):
         return None
 
 
