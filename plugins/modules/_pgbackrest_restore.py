@@ -120,6 +120,8 @@ from ..module_utils.pgbackrest.restore_host import (
     LocalRestoreHost,
     RestoreSettings,
     list_disabled_roles,
+    read_leader,
+    record_absent_members,
     require_writable_dcs,
     run_step_and_record_phase,
     stop_patroni,
@@ -180,7 +182,7 @@ def list_member_wal_positions(module: AnsibleModule, local: LocalRestoreHost) ->
     """Archive the primary's current WAL segment, and return the hosts that have data. Raises OperationError."""
     params, hosts = module.params, list(map(parse_member_facts, module.params["hosts"]))
     own = next(host for host in hosts if host.name == local.settings.name)
-    if params["absent"] and own.configured and (leader := local.read_leader()) in params["absent"]:
+    if params["absent"] and own.configured and (leader := read_leader()) in params["absent"]:
         raise OperationError(
             f"{leader} is listed in cluster_hosts_down but still holds the leader lock",
             "Power it off and wait for the lock to expire, or remove it from cluster_hosts_down",
@@ -359,7 +361,7 @@ def run_step(module: AnsibleModule, local: LocalRestoreHost, step: str) -> dict[
 def apply_step(params: dict[str, Any], local: LocalRestoreHost, state: RestoreState, step: str) -> bool:
     """Run a step that modifies the cluster, and return whether anything changed. Raises OperationError, OSError."""
     if step == "record_absent":
-        local.record_absent_members(params["absent"])
+        record_absent_members(params["absent"], state.id)
     elif step == "cancel_copy":
         local.cancel_replica_copy()
     elif step == "stop_patroni":

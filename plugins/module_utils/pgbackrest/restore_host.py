@@ -232,6 +232,20 @@ def require_writable_dcs() -> None:
         keys.grant_lease(5)
 
 
+def read_leader() -> str:
+    """Return the member that holds the leader lock, if any. Raises OperationError."""
+    with _connect_dcs() as keys:
+        lock = keys.get("leader")
+    return lock.value if lock else ""
+
+
+def record_absent_members(names: Sequence[str], restore_id: str) -> None:
+    """Record in the DCS that these members have missed a restore, so that site.yml rebuilds them. Raises OperationError."""
+    with _connect_dcs() as keys:
+        for name in names:
+            keys.put(restore_state.MISSED_RESTORE_PREFIX + name, restore_id)
+
+
 def _run_systemctl(*arguments: str, check: bool = True) -> None:
     done = run_to_completion(["env", "SYSTEMCTL_SKIP_SYSV=1", "systemctl", *arguments, "patroni.service"])
     if check and done.returncode:
@@ -520,12 +534,6 @@ class LocalRestoreHost:
         count = 1 if self.settings.clone else self.settings.repositories
         return catalog.read_catalog(self.run_pgbackrest, self.settings.source_stanza, range(1, count + 1))
 
-    def read_leader(self) -> str:
-        """Return the member that holds the leader lock, if any. Raises OperationError."""
-        with _connect_dcs() as keys:
-            lock = keys.get("leader")
-        return lock.value if lock else ""
-
     def gather_facts(self) -> restore_state.MemberFacts:
         """Return the facts that the restore is planned from. Raises OperationError."""
         state, opened = self.load_state(), self.is_open_to_clients()
@@ -644,12 +652,6 @@ class LocalRestoreHost:
             keys.delete_all()
             # Without this record, patroni-start-check would conclude that etcd lost its keys, and wait for the stopped members.
             keys.put("status", '{"optime":0}')
-
-    def record_absent_members(self, names: Sequence[str]) -> None:
-        """Record in the DCS that these members have missed the restore, so that site.yml rebuilds them."""
-        with _connect_dcs() as keys:
-            for name in names:
-                keys.put(restore_state.MISSED_RESTORE_PREFIX + name, self.load_state().id)
 
     def move_data_back(self, state: RestoreState) -> None:
         """Replace the restored data with the original data."""
