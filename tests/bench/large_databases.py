@@ -215,6 +215,7 @@ def observe_recovery(tree: Checkout, lab: Lab) -> RecoveryObserver:
         writer = pool.submit(observer.write)
         try:
             while not run.done():
+                # More frequent samples would take CPU time from the recovery that is being measured.
                 time.sleep(2)
                 if observer.first_write:
                     observer.sample()

@@ -144,6 +144,7 @@ def interrupt(
     output = b""
     while after and f" [{after}]".encode() not in output and (more := os.read(process.stdout.fileno(), 1 << 16)):
         output += more
+    # The condition is on the hosts, which give no notification. The playbook's exit also ends the wait.
     while process.poll() is None and not until():
         time.sleep(0.1)
     killed = False

@@ -59,6 +59,7 @@ def slow_down(
                 os.kill(pid, number)
 
     def regulate() -> None:
+        # Poll often, because a process could otherwise finish its work before it is first stopped.
         while not (ended.is_set() or select()):
             time.sleep(0.005)
         end = time.monotonic() + seconds

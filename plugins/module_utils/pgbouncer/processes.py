@@ -51,6 +51,7 @@ class Console:
             try:
                 rows.extend(connection.query(command))
             except Exception as error:
+                # An exception would end only this thread, so the caller raises it once all have finished.
                 errors.append(error)
 
         # Unlike an executor, daemon threads let the program exit while a canceled PAUSE is still blocked.
