@@ -82,10 +82,13 @@ def chown_tree(directory: str, uid: int, gid: int) -> None:
         for name in (*names, "."):
             # A running job may delete a file after it has been listed.
             with contextlib.suppress(FileNotFoundError), contextlib.ExitStack() as cleanup:
+                # Dumps can have millions of files, nearly all of which already have the right owner.
+                if os.lstat(name, dir_fd=parent).st_uid == uid:
+                    continue
                 descriptor = os.open(name, os.O_PATH | os.O_NOFOLLOW, dir_fd=parent)
                 cleanup.callback(os.close, descriptor)
                 found = os.fstat(descriptor)
                 # Skip hard links, which could refer to any file on this file system.
                 is_safe = stat.S_ISDIR(found.st_mode) or (stat.S_ISREG(found.st_mode) and found.st_nlink == 1)
-                if found.st_uid != uid and is_safe:
+                if is_safe:
                     os.chown(f"/proc/self/fd/{descriptor}", uid, gid)
