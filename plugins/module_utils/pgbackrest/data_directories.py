@@ -15,13 +15,14 @@ import os
 import pwd
 import shutil
 from collections import Counter
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 
 from ..errors import OperationError
 from ..host.files import mounts
-from ..host.files.content import fsync_path
+from ..host.files.content import fsync_path, read_text, replace_file
 from ..host.files.privileges import run_as_directory_owner, run_as_user
 from ..host.process import run_to_completion
+from . import recovery, timelines
 
 Locations = Mapping[str, str]
 # Recovery needs space for a few WAL segments in addition to the backup.
@@ -219,3 +220,17 @@ def _measure_disk_usage(path: str) -> int:
     # du fails, but still prints the total, if a running server deletes a file meanwhile.
     output = run_to_completion(["du", "--summarize", "--block-size=1", "--", path]).stdout
     return int(output.split()[0]) if output else 0
+
+
+def create_history_placeholders(directory: str, numbers: Iterable[int]) -> None:
+    """Create an empty history file for each timeline in a restored data directory. Call this as its owner. Raises OSError."""
+    for number in numbers:
+        replace_file(f"{directory}/pg_wal/{timelines.format_history_file_name(number)}", "", mode=0o600)
+
+
+def remove_restored_settings(directory: str) -> None:
+    """Make Patroni start a restored data directory with the cluster's current settings. Call this as its owner. Raises OSError."""
+    with contextlib.suppress(FileNotFoundError):
+        os.unlink(f"{directory}/patroni.dynamic.json")
+    path = f"{directory}/postgresql.auto.conf"
+    replace_file(path, recovery.remove_archive_settings(read_text(path)), mode=0o600)

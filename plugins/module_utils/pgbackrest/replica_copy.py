@@ -18,9 +18,11 @@ from ..host.files.content import read_text, replace_file
 from ..host.files.privileges import run_as_user
 from ..host.process import run_to_completion
 from ..patroni.member_progress import REPLICA_COPY_UNIT
-from . import recovery, timelines
+from . import data_directories
 
 PROGRAM = "/usr/local/lib/holdfast/pgbackrest-replica"
+# An exit status of systemctl(1).
+UNIT_NOT_FOUND = 5
 
 
 def build_restore_options(repository: int | str, label: str) -> list[str]:
@@ -39,9 +41,10 @@ def start_copy(stanza: str, directory: str, plan: Mapping[str, Any]) -> None:
 
 
 def cancel_copy(directory: str) -> None:
-    """Stop the copy and withdraw its approval, if there is one."""
-    # This fails if the unit does not exist.
-    run_to_completion(["systemctl", "stop", REPLICA_COPY_UNIT])
+    """Stop the copy and withdraw its approval, if there is one. Raises OperationError."""
+    done = run_to_completion(["systemctl", "stop", REPLICA_COPY_UNIT])
+    if done.returncode not in (0, UNIT_NOT_FOUND):
+        raise OperationError(f"Cannot stop {REPLICA_COPY_UNIT}: {done.stderr.strip()}", "Rerun the playbook")
     with run_as_user("postgres"), contextlib.suppress(FileNotFoundError):
         os.unlink(f"{directory}.json")
 
@@ -64,9 +67,5 @@ def read_approval(directory: str) -> dict[str, Any]:
 def prepare_for_replay(directory: str, numbers: Iterable[int]) -> None:
     """Make a complete copy follow the restored primary. numbers are the timelines between the backup's and the primary's."""
     # PostgreSQL looks for the latest timeline only up to the first missing history file. It prefers the archive's files to these.
-    for number in numbers:
-        replace_file(f"{directory}/pg_wal/{timelines.format_history_file_name(number)}", "", mode=0o600)
-    path = f"{directory}/postgresql.auto.conf"
-    replace_file(path, recovery.remove_archive_settings(read_text(path)), mode=0o600)
-    with contextlib.suppress(FileNotFoundError):
-        os.unlink(f"{directory}/patroni.dynamic.json")
+    data_directories.create_history_placeholders(directory, numbers)
+    data_directories.remove_restored_settings(directory)

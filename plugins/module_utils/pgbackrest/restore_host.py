@@ -33,7 +33,12 @@ from ..postgresql.sql import quote_identifier, quote_literal
 from ..reserved_users import LIMITED
 from . import catalog, clone, command_options, recovery, replica_copy, repository, restore_state, timelines
 from .clone import CloneOptions
-from .data_directories import DataDirectories, find_linked_directories
+from .data_directories import (
+    DataDirectories,
+    create_history_placeholders,
+    find_linked_directories,
+    remove_restored_settings,
+)
 from .restore_state import (
     DONE,
     PLANNED,
@@ -316,7 +321,7 @@ class IsolatedRecovery:
         placeholders = [f"{self._data}/pg_wal/{timelines.format_history_file_name(number)}" for number in numbers]
         try:
             if not self._server.is_running():
-                self._start_recovery(placeholders, state.plan["end"] - state.plan["start"])
+                self._start_recovery(numbers, state.plan["end"] - state.plan["start"])
             self._wait_for_promotion(state)
             # Only the server that performed the recovery can report where it ended.
             if not read_text(self._point):
@@ -334,24 +339,22 @@ class IsolatedRecovery:
         finally:
             self._server.stop()
         with run_as_user(USER):
-            # Without its saved configuration, Patroni starts from the inventory's. A new postmaster.opts shows that it has started.
-            for path in (*placeholders, f"{self._data}/patroni.dynamic.json", f"{self._data}/postmaster.opts"):
+            # A new postmaster.opts shows that it has started.
+            for path in (*placeholders, f"{self._data}/postmaster.opts"):
                 with contextlib.suppress(FileNotFoundError):
                     os.unlink(path)
             for pattern in clone.UNMASKED_FILES if self._settings.clone else ():
                 for path in filter(os.path.isfile, glob.glob(f"{glob.escape(self._data)}/{pattern}", recursive=True)):
                     os.unlink(path)
-            path = f"{self._data}/postgresql.auto.conf"
-            replace_file(path, recovery.remove_archive_settings(read_text(path)), mode=0o600)
+            remove_restored_settings(self._data)
 
-    def _start_recovery(self, placeholders: Sequence[str], replay_bytes: int) -> None:
+    def _start_recovery(self, placeholders: Sequence[int], replay_bytes: int) -> None:
         environment = self._settings.repository_environment
         if replay_bytes <= SHORT_REPLAY_BYTES:
             # restore_command inherits this. For a few segments, starting pgBackRest's prefetch workers takes longer than it saves.
             environment["PGBACKREST_ARCHIVE_ASYNC"] = "n"
         with run_as_user(USER):
-            for path in placeholders:
-                replace_file(path, "", mode=0o600)
+            create_history_placeholders(self._data, placeholders)
         # pg_ctl returns once recovery has begun. If the server exits first, _wait_for_promotion reports its log.
         with contextlib.suppress(OperationError):
             self._start_server("--timeout=5", environment)
