@@ -197,7 +197,7 @@ from ..module_utils.patroni.cluster import (
 )
 from ..module_utils.patroni.connection import build_argument_spec, create_client
 from ..module_utils.patroni.member import PatroniMemberStatus, parse_member_status
-from ..module_utils.patroni.member_progress import monitor_local_member
+from ..module_utils.patroni.member_progress import list_busy_programs, monitor_local_member
 from ..module_utils.patroni.rest import PatroniClient, PatroniError, UntrustedCertificateError
 from ..module_utils.postgresql.cluster_info import MONITOR_OPTIONS, build_cluster_info
 
@@ -248,11 +248,9 @@ def wait_for_cluster(
             if not (desired and lines):
                 return cluster, lines
             deadline.record(measure_catch_up(cluster, desired))
-            if monitor and (programs := monitor.list_working_programs()):
-                own = query_own_status(client)
-                if not (own and own.state == "running"):
-                    deadline.restart()
-                    work = f"{', '.join(programs)} stopped making progress after {deadline.elapsed:.0f} s"
+            if monitor and (programs := list_busy_programs(client, monitor)):
+                deadline.restart()
+                work = f"{', '.join(programs)} stopped making progress after {deadline.elapsed:.0f} s"
             if deadline.is_expired:
                 positions = [one.position for one in list_running_operations() if unit and one.total]
                 return cluster, tuple(filter(None, (*lines, work, *positions)))

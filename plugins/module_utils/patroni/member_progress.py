@@ -22,14 +22,23 @@ def monitor_local_member(seconds: float, unit: str = UNIT) -> ActivityMonitor:
     return ActivityMonitor(select_unit_processes((unit, REPLICA_COPY_UNIT), PROGRAMS), seconds)
 
 
+def list_busy_programs(client: PatroniClient, monitor: ActivityMonitor) -> list[str]:
+    """Return the programs that have worked since the last call, or none if the local member at the client's URL is serving."""
+    programs = monitor.list_working_programs()
+    # Patroni's API can be slow to answer while the disk is saturated.
+    with contextlib.suppress(PatroniError):
+        if programs and client.get_allowing_503().get("state") == "running":
+            return []
+    return programs
+
+
 def poll_while_working(client: PatroniClient, seconds: float, interval: float) -> Iterator[None]:
     """Yield every `interval` seconds, until the local member at the client's URL has made no progress for `seconds`."""
     deadline, monitor = Deadline(seconds), monitor_local_member(seconds)
     yield
     while deadline.wait_to_retry(interval):
-        with contextlib.suppress(PatroniError):
-            if monitor.list_working_programs() and client.get_allowing_503().get("state") != "running":
-                deadline.restart()
+        if list_busy_programs(client, monitor):
+            deadline.restart()
         yield
 
 
