@@ -102,8 +102,14 @@ def test_copy_from_a_backup_times_out_only_without_progress(lab: Lab) -> None:
 def test_member_that_missed_a_restore_is_copied_once(lab: Lab) -> None:
     load_and_back_up(lab)
     name = max(set(lab.hosts) - {lab.leader()})
+    # Without changes that the restore discards, the member would follow the new timeline and need no copy.
+    position = lab.sql("SELECT pg_create_restore_point('before')")
+    lab.sql("CREATE TABLE discarded (); CHECKPOINT; SELECT pg_switch_wal()")
+    eventually(lambda: lab.sql("SELECT to_regclass('discarded')", host=name), bool)
+    lab.sql("CHECKPOINT", host=name)
     subprocess.run(["docker", "kill", f"{lab.name}-{name}"], check=True)
-    lab.play("restore_postgresql", confirm_restore=lab.cluster, cluster_hosts_down=[name])
+    target = {"restore_type": "lsn", "restore_target": position}
+    lab.play("restore_postgresql", confirm_restore=lab.cluster, cluster_hosts_down=[name], **target)
     # The backup is then on an earlier timeline, so the member is copied with pg_basebackup.
     lab.play("switchover", cluster_hosts_down=[name])
     returned = int(time.time())
