@@ -74,7 +74,8 @@ class OperationProgress:
         )
         if self.note:
             parts.append(self.note)
-        if self.quiet >= STALL_SECONDS:
+        # An operation that publishes nothing may be waiting for another that advances.
+        if self.quiet >= STALL_SECONDS and (self.done or self.total or self.note):
             parts.append(f"no progress for {format_duration(self.quiet)}")
         return f"{self.operation}: {', '.join(parts)}"
 

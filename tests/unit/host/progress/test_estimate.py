@@ -48,6 +48,7 @@ GIB = 2**30
             OperationProgress("Waiting", 130, 40, note="node2 starts"),
             "Waiting: 2 min 10 s elapsed, node2 starts, no progress for 40 s",
         ),
+        (OperationProgress("Job full", 130, 130), "Job full: 2 min 10 s elapsed"),
     ],
 )
 def test_progress_is_summarized_in_one_line(work: OperationProgress, text: str) -> None:
