@@ -154,6 +154,12 @@ def test_upload_times_out_only_without_progress(lab: Lab, tmp_path: Path) -> Non
             started, message = time.monotonic(), backups.run_expecting_error(lab, *upload)
         print(f"The job failed after {time.monotonic() - started:.0f} s: {message}")
         assert f"made no progress for {TIMEOUT // 2} s. It stopped at:" in message
+        # The kernel's default of 4 MiB would take three of these short timeouts to drain, while rclone is idle.
+        process = subprocess.check_output(
+            ["docker", "inspect", "--format={{.State.Pid}}", f"{lab.name}-backup1"], text=True
+        )
+        limit = "echo 4096 16384 131072 > /proc/sys/net/ipv4/tcp_wmem"
+        subprocess.run(["nsenter", "--net", f"--target={process.strip()}", "sh", "-c", limit], check=True)
         lab.backup.check_output("tc qdisc add dev eth0 root tbf rate 180kbps burst 64kb latency 100ms")
         started = time.monotonic()
         backups.run(lab, *upload)
@@ -191,7 +197,7 @@ def test_backup_continues_without_its_controller(lab: Lab) -> None:
     before = count_transferred_mib(lab, "rx")
     print(lab.interrupt(20, "backup", after="Take the requested backups", **variables))
     cut_connections(lab)
-    assert "an interrupted run started" in lab.play("backup", **variables).stderr
+    assert "an interrupted run started" in lab.play("backup", **variables).stdout
     print(
         f"The repository received {(read := count_transferred_mib(lab, 'rx') - before):.0f} MiB for a table of {MIB} MiB"
     )
