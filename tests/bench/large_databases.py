@@ -138,8 +138,9 @@ def create_hosts_with_bucket(tree: Checkout, directory: Path, hosts: str = "") -
     with object_stores.run_minio(object_stores.find_own_address(lab.addresses["node1"]), directory) as store:
         backups.install_store_ca(lab, store)
         bucket = {"name": "s3", **backups.build_s3_entry(store), "passphrase": PASSPHRASE}
+        local = {"name": "main", "type": "host", "passphrase": PASSPHRASE}
         variables = {
-            "pgbackrest_repositories": [bucket] if hosts else [{"name": "main", "type": "host"}, bucket],
+            "pgbackrest_repositories": [bucket] if hosts else [local, bucket],
             "pgbackrest_process_max": PROCESSES,
         }
         (directory / "inventory.json").write_text(json.dumps({"all": {"vars": variables}}))
