@@ -108,7 +108,7 @@ def test_member_that_missed_a_restore_is_copied_once(lab: Lab) -> None:
     eventually(lambda: lab.sql("SELECT to_regclass('discarded')", host=name), bool)
     lab.sql("CHECKPOINT", host=name)
     subprocess.run(["docker", "kill", f"{lab.name}-{name}"], check=True)
-    target = {"restore_type": "lsn", "restore_target": position}
+    target: dict[str, Any] = {"restore_type": "lsn", "restore_target": position}
     lab.play("restore_postgresql", confirm_restore=lab.cluster, cluster_hosts_down=[name], **target)
     # The backup is then on an earlier timeline, so the member is copied with pg_basebackup.
     lab.play("switchover", cluster_hosts_down=[name])
