@@ -181,6 +181,8 @@ def main() -> None:
                 existing = each
                 measure_size(tree, each * options.databases, options.retained)
         finally:
+            # Deleting this many files takes longer than the playbook waits for Docker.
+            subprocess.run(["docker", "rm", "--force", "--volumes", CONTAINER], check=False, capture_output=True)
             tree.play("molecule/default/destroy.yml")
 
 
