@@ -124,7 +124,7 @@ def test_rotations_update_and_stop_with_four_processes(lab: Lab, tmp_path: Path)
         lab.play("rotate_certificates")
         assert not old_certificates & list_served_certificates()
         workload.rotate_passwords(lab)
-        lab.play("reconnect_pools")
+        lab.play("reconnect_pools", reconnect_pools_database="orderdb")
         assert list_processes(lab) == before
         newer_packages.offer([host.backend.name for host in lab.hosts.values()], ["pgbouncer"], "+holdfast1")
         lab.play("update", "--tags", "balancer")
