@@ -7,3 +7,4 @@ bugfixes:
   - restore_drill playbook - a database with thousands of tables that use an extension's types no longer fails with ``out of shared memory``.
   - postgresql_objects - privileges are granted only on the tables that lack them. Each run used to rewrite the catalog row of every table.
   - backup role - the progress of a physical backup now includes bundled files. With many small tables, it appeared to stop.
+  - restore_drill playbook - the temporary server no longer uses ``/dev/shm``, which it could fill for a database server on the same host.

@@ -54,6 +54,8 @@ ident_file = '{directory}/pg_ident.conf'
 ssl = off
 archive_mode = off
 shared_buffers = 128MB
+# Statistics grow with the number of tables, and must not fill the /dev/shm of a server on the same host.
+dynamic_shared_memory_type = mmap
 {limits}
 logging_collector = off
 log_destination = stderr
