@@ -26,9 +26,10 @@ pytestmark = pytest.mark.snapshot(POSTGRESQL)
 DATA = "/var/lib/postgresql/17/lab"
 MIB = 150
 TIMEOUT = 15
-# Random bytes, which no step can compress. Each row has 1,600 of them.
+# Random bytes, which no step can compress. Each row has 1,600 of them. A vacuum would write them all to the WAL again.
 LOAD = f"""
-CREATE TABLE large AS SELECT (SELECT string_agg(sha256(uuid_send(gen_random_uuid())), '') FROM generate_series(row, row + 49)) AS data
+CREATE TABLE large WITH (autovacuum_enabled = false) AS
+SELECT (SELECT string_agg(sha256(uuid_send(gen_random_uuid())), '') FROM generate_series(row, row + 49)) AS data
 FROM generate_series(1, {(MIB << 20) // 1600}) AS row;
 SELECT count(*) FROM large; CHECKPOINT"""
 WAIT_TASK = "Wait until the member is running"
