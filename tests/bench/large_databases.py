@@ -230,6 +230,7 @@ def observe_recovery(tree: Checkout, lab: Lab) -> RecoveryObserver:
 def measure_disaster(mib: int, seconds: float, commit: str) -> Iterator[str]:
     """Yield the lines of the table."""
     results, rate = {}, mib * MIB / seconds
+    (ROOT / ".cache").mkdir(exist_ok=True)
     with tempfile.TemporaryDirectory(dir=ROOT / ".cache") as name, check_out_trees("disaster", commit) as trees:
         (source := Path(name, "source")).mkdir()
         bare = create_backup(source, mib, rate)
