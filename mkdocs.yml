@@ -31,6 +31,8 @@ nav:
       - tutorial.md
       - lab.md
       - install.md
+      - secrets.md
+      - automation.md
       - small_clusters.md
       - production.md
       - comparison.md
@@ -68,7 +70,6 @@ nav:
           - disaster_recovery.md
           - standby_cluster.md
           - clone.md
-          - recover_secrets.md
       - Maintain:
           - switchover.md
           - valkey_failover.md
@@ -144,6 +145,7 @@ nav:
       - architecture.md
       - high_availability.md
       - guarantees.md
+      - unattended.md
       - security.md
       - guard.md
       - valkey_placement.md

@@ -5,7 +5,7 @@ all:
   vars:
     ansible_user: root
     cluster_name: orders-south
-    # Contains the first site's PostgreSQL passwords, but not its CA keys. See docs/standby_cluster.md.
+    # Import the first site's PostgreSQL passwords and CAs first. See docs/standby_cluster.md.
     cluster_secrets_dir: ~/.holdfast/orders-south
     patroni_replication_networks: [192.0.2.0/24]
     # Replicate from whichever of these hosts accepts writes. Users and databases are replicated too.

@@ -18,14 +18,6 @@
     - name: Run the operation
       ansible.builtin.import_tasks: _operation/tasks/main.yml
 
-    - name: Check that the clone uses a separate secrets directory
-      ansible.builtin.fail:
-        msg: "{{ cluster_plan.secrets_dir }} is the source cluster's secrets directory. Set a different cluster_secrets_dir. No host was changed."
-      run_once: true
-      when: >-
-        lookup('holdfast.persistence._secret_value', __options.clone_source).passphrase | default(none)
-        in query('ansible.builtin.file', *(cluster_plan.secrets_dir | expanduser ~ '/pgbackrest_*') | fileglob)
-
 - name: Validate the inventory
   ansible.builtin.import_playbook: _common/preflight.yml
   vars:

@@ -56,17 +56,6 @@
       run_once: true
       any_errors_fatal: true
       when: __options.destroy_scope == 'valkey'
-
-    # Check now, because role argument validation generates missing secrets.
-    - name: Check whether the secrets directory exists
-      ansible.builtin.stat:
-        path: "{{ cluster_plan.secrets_dir }}"
-      register: __destroy_secrets
-      delegate_to: localhost
-      vars:
-        ansible_become: false
-      run_once: true
-      when: __options.destroy_secrets
   tasks:
     # The two modes have different instances, so some would be left running.
     - name: Check that valkey_mode matches the installed mode
@@ -97,11 +86,15 @@
         purge: true
       when: __options.destroy_packages
 
+    - name: Delete the secret store on the hosts
+      holdfast.persistence._service:
+        absent_paths: "{{ cluster_plan.secrets.host_paths }}"
+      when: __options.destroy_secrets
+
     - name: Delete the secrets on the controller
       ansible.builtin.file:
         path: "{{ cluster_plan.secrets_dir }}"
         state: absent
-      changed_when: __destroy_secrets.stat.exists
       delegate_to: localhost
       vars:
         ansible_become: false

@@ -6,7 +6,7 @@
   vars:
     __playbook: disaster_recovery
 
-- name: Validate the hosts and the recovery kit
+- name: Validate the hosts
   hosts: &managed "all{{ ['standalone', 'application', '__left_out'] | select('in', groups) | map('regex_replace', '^', ':!') | join }}"
   gather_facts: false
   strategy: ansible.builtin.linear
@@ -16,6 +16,9 @@
   tasks:
     - name: Run the operation
       ansible.builtin.import_tasks: _operation/tasks/main.yml
+
+- name: Read the secret store from the backups
+  ansible.builtin.import_playbook: _common/download_secrets.yml
 
 - name: Validate the inventory
   ansible.builtin.import_playbook: _common/preflight.yml
@@ -42,7 +45,6 @@
   vars:
     # The restore checks for another primary, and the off-site targets are taken over.
     __destination_checks: [passphrases]
-  when: lookup('holdfast.persistence._stage_variables', 'disaster_recovery').has_passphrases
 
 - name: Acquire the run lock
   ansible.builtin.import_playbook: _common/lock.yml

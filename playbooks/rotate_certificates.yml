@@ -27,3 +27,6 @@
   tasks:
     - name: Run the operation
       ansible.builtin.import_tasks: _operation/tasks/main.yml
+
+- name: Copy the secret store to the hosts and the backups
+  ansible.builtin.import_playbook: _common/distribute_secrets.yml

@@ -9,15 +9,15 @@
 - name: Run preflight checks
   ansible.builtin.import_playbook: _common/preflight.yml
 
-- name: Acquire the run lock
-  ansible.builtin.import_playbook: _common/lock.yml
-
 - name: Resolve the inventory
   ansible.builtin.import_playbook: _common/resolve.yml
 
 - name: Verify the backup passphrases and check for other clusters
   ansible.builtin.import_playbook: _common/check_destinations.yml
   tags: [pgbackrest, backup]
+
+- name: Acquire the run lock
+  ansible.builtin.import_playbook: _common/lock.yml
 
 - name: Prepare the hosts
   ansible.builtin.import_playbook: _site/host.yml

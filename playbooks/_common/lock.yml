@@ -9,11 +9,6 @@
   any_errors_fatal: true
   tags: [always]
   tasks:
-    - name: Prepare to acquire the run lock on hosts excluded by --limit
-      ansible.builtin.import_tasks: tasks/prepare_delegation.yml
-      vars:
-        __find_candidates: "{{ __playbook_spec.lock_hosts | default([]) | difference(ansible_play_hosts) }}"
-
     # The first host acts as a tiebreaker. Otherwise, two concurrent runs could each lock some of the hosts, and both would fail.
     - name: Acquire the run lock on the first host
       holdfast.persistence._run_lock:
@@ -26,3 +21,8 @@
       delegate_to: "{{ item }}"
       loop: "{{ (__playbook_spec.lock_hosts | default([]))[1:] }}"
       when: inventory_hostname == (item if item in ansible_play_hosts else ansible_play_hosts[0])
+
+    - name: Save new and imported secrets
+      holdfast.persistence._secret_store:
+        step: save
+      run_once: true

@@ -28,11 +28,31 @@
       # The group exists only in memory, for this run.
       changed_when: false
 
+    - name: Prepare to reach the lock hosts that --limit excludes
+      ansible.builtin.import_tasks: tasks/prepare_delegation.yml
+      vars:
+        __find_candidates: "{{ __playbook_spec.store_hosts | difference(ansible_play_hosts) }}"
+
     - name: Check that the host is reachable and belongs to this cluster
       holdfast.persistence._verify_cluster_identity:
         checks: "{{ __playbook_spec.identity_checks }}"
         peers: "{{ __playbook_spec.peers }}"
       when: inventory_hostname in __playbook_spec.used and __verify_identity | default(true)
+
+    # The first host also reads the copies on the lock hosts that --limit excludes.
+    - name: Read the copies of the secret store
+      holdfast.persistence._secret_store:
+        step: fetch
+      delegate_to: "{{ item }}"
+      loop: >-
+        {{ __playbook_spec.store_hosts | intersect([inventory_hostname])
+           + (__playbook_spec.store_hosts | difference(ansible_play_hosts) if inventory_hostname == ansible_play_hosts[0] else []) }}
+
+    - name: Open the secret store
+      holdfast.persistence._secret_store:
+        step: open
+      run_once: true
+      when: not __playbook_spec.is_store_open
 
     - name: Leave the inventory to be resolved later
       ansible.builtin.meta: end_play

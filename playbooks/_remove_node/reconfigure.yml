@@ -50,6 +50,9 @@
 - name: Reconfigure monitoring
   ansible.builtin.import_playbook: ../_site/monitoring.yml
 
+- name: Copy the secret store to the hosts and the backups
+  ansible.builtin.import_playbook: ../_common/distribute_secrets.yml
+
 - name: Clean up the removed host
   hosts: "{{ remove_node_host | default('nobody', true) }}"
   gather_facts: false
@@ -82,3 +85,7 @@
       ansible.builtin.include_role:
         name: holdfast.persistence.host
         tasks_from: remove.yml
+
+    - name: Delete the host's copy of the secret store
+      holdfast.persistence._service:
+        absent_paths: "{{ cluster_plan.secrets.host_paths }}"

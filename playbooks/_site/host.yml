@@ -8,13 +8,6 @@
   # Fail fast. The cluster cannot match the inventory without every host, so there is no point in waiting for the others.
   any_errors_fatal: true
   tasks:
-    - name: Record the application resources to be created
-      ansible.builtin.include_role:
-        name: holdfast.persistence.cluster
-        tasks_from: record_applications.yml
-      when: cluster_plan.applications.unrecorded | length > 0
-      tags: [always]
-
     - name: Apply the host role
       ansible.builtin.import_role:
         name: holdfast.persistence.host

@@ -14,3 +14,6 @@
         name: holdfast.persistence.cluster
         tasks_from: record_host_state.yml
       when: group_names | intersect(['etcd', 'postgresql', 'balancer', 'valkey', 'backup', 'monitoring']) | length > 0
+
+- name: Copy the secret store to the hosts and the backups
+  ansible.builtin.import_playbook: ../_common/distribute_secrets.yml

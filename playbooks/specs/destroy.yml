@@ -24,8 +24,8 @@ argument_specs:
         type: bool
         default: false
       destroy_secrets:
-        description: Whether to delete the secrets and CAs on the controller.
+        description: Whether to delete the secret store on the hosts, and C(cluster_secrets_dir). Copies that are kept with the backups remain.
         type: bool
         default: false
 hosts: {uses: [every host], limit: any}
-validation: {identity_checks: [same_peers, unused], option_checks: {destroy_secrets: own_secrets}}
+validation: {identity_checks: [same_peers, unused]}

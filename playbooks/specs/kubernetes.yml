@@ -97,4 +97,4 @@ argument_specs:
         description: Whether CloudNativePG creates a PodMonitor. Requires the Prometheus Operator.
         type: bool
         default: false
-validation: {written_prefixes: [""]}
+validation: {written_prefixes: [""], secret_store: controller}

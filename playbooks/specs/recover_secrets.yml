@@ -2,10 +2,10 @@
 # SPDX-License-Identifier: Apache-2.0
 argument_specs:
   main:
-    short_description: Recover a lost secrets directory
+    short_description: Rebuild the secret store after its passphrase was lost
     description:
-      - Rebuilds the secrets directory from a running cluster without interrupting services. The CA keys cannot be recovered, so both CAs must be replaced.
-      - Existing files are kept.
+      - Rebuilds the store from a running cluster without interrupting services. The CA keys cannot be recovered, so both CAs must be replaced.
+      - Pass a new passphrase as the vault password. Secrets in a copy that it opens are kept.
       - Rerun the playbook to resume after an interruption.
     options:
       confirm_recover_secrets:
@@ -14,3 +14,4 @@ argument_specs:
         default: ""
 needs: [[etcd, postgresql, balancer, backup, valkey]]
 hosts: {uses: [all], limit: any}
+validation: {secret_store: rebuild}

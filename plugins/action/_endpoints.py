@@ -24,6 +24,7 @@ from ..plugin_utils.model.inventory import load_cluster
 from ..plugin_utils.model.schema import User
 from ..plugin_utils.remote_action import RemoteAction
 from ..plugin_utils.secrets import resolver
+from ..plugin_utils.secrets import store as secret_store
 from ..plugin_utils.tls.store import read_file_if_exists, write_file_atomically
 
 # Maps each output file name to the suffix of its source file in the client certificate directory.
@@ -188,15 +189,16 @@ class EndpointBuilder:
         password = resolver.read_or_create_secret(self.secrets_dir, prefix + name, may_create=False)
         if VERIFIER.match(password):
             raise OperationError(
-                f"The file {prefix}{name} in {self.secrets_dir} was restored by recover_secrets.yml and contains only a password hash",
-                f"Write the password for {name} to the file, or generate a new one with rotate_passwords.yml.",
+                f"The secret {prefix}{name} was restored by recover_secrets.yml and contains only a password hash",
+                f"Import the password for {name} with secrets.yml, or generate a new one with rotate_passwords.yml.",
             )
         return password
 
     def read_certificates(self, application):
         """Return the application's certificate files. Raises OperationError if the CA, certificate or key is missing."""
-        found = {"ca.crt": read_file_if_exists(os.path.join(self._settings.tls_dir, "ca.crt"))}
-        base = os.path.join(self._settings.tls_dir, "clients", application.name)
+        directory = secret_store.locate_tls_dir(self._settings.tls_provider, self._settings.tls_dir)
+        found = {"ca.crt": read_file_if_exists(os.path.join(directory, "ca.crt"))}
+        base = os.path.join(directory, "clients", application.name)
         found |= {name: read_file_if_exists(base + ending) for name, ending in CERTIFICATE_FILES.items()}
         missing = [name for name, content in found.items() if content is None]
         if missing:

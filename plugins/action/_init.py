@@ -22,6 +22,7 @@ from ..plugin_utils.builtin_types import to_builtin
 from ..plugin_utils.model import first_inventory
 from ..plugin_utils.model.inventory import parse_facts
 from ..plugin_utils.playbook_spec import names, specification, usage, values
+from ..plugin_utils.secrets.resolver import create_passphrase_file
 
 SPEC_FILE = Path(os.path.realpath(__file__)).parents[2] / "playbooks/specs/init.yml"
 
@@ -55,13 +56,13 @@ class ActionModule(ActionBase):
             )
             return {
                 **result,
-                **self._write_files(first_inventory.render_files(plan, login)),
+                **self._write_files(first_inventory.render_files(plan, login), plan.name),
                 "msg": first_inventory.summarize(plan),
             }
         except (OperationError, OSError) as error:
             return {**result, "failed": True, "msg": f"Nothing was changed. {str(error).removesuffix('.')}."}
 
-    def _write_files(self, files):
+    def _write_files(self, files, cluster):
         """Create the missing files. An existing one must have the same content, as after an interrupted run."""
         missing = {name: text for name, text in files.items() if not os.path.lexists(name)}
         if others := [
@@ -71,12 +72,16 @@ class ActionModule(ActionBase):
                 f"{os.getcwd()} already contains {' and '.join(others)}",
                 "Run init.yml in another directory, or edit the existing inventory",
             )
+        passphrase = os.path.expanduser(first_inventory.PASSPHRASE_FILE.format(cluster))
+        created = [*missing] if os.path.exists(passphrase) else [passphrase, *missing]
+        if not self._task.check_mode:
+            create_passphrase_file(passphrase)
         for name, text in {} if self._task.check_mode else missing.items():
             create_file(os.path.abspath(name), text, mode=0o644)
         diff = [{"before": "", "after": text, "after_header": name} for name, text in missing.items()]
         return {
-            "changed": bool(missing),
-            "changes": [f"create {name}" for name in missing],
+            "changed": bool(created),
+            "changes": [f"create {name}" for name in created],
             **({"diff": diff} if self._task.diff else {}),
         }
 

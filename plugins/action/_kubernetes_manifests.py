@@ -24,7 +24,7 @@ from ..plugin_utils.model.cluster import ClusterHost
 from ..plugin_utils.model.facts import HostFacts
 from ..plugin_utils.model.inventory import load_cluster
 from ..plugin_utils.remote_action import RemoteAction
-from ..plugin_utils.secrets import resolver
+from ..plugin_utils.secrets import resolver, store
 from ..plugin_utils.tls.action_support import require_cryptography
 from ..plugin_utils.tls.certificates import DesiredCertificate
 from ..plugin_utils.tls.store import CertificateStore, IssuanceOptions, read_file_if_exists
@@ -43,6 +43,7 @@ class ActionModule(RemoteAction):
         _spec, arguments = self.validate_argument_spec(parse_argument_spec(DOCUMENTATION))
         try:
             builder = DeploymentBuilder(self._loader, task_vars, arguments["options"]["kubernetes_release"])
+            require_deployed_secrets(arguments["options"])
             deployment = builder.build_deployment(arguments["options"])
             # Render without certificates first so that none are issued for an invalid configuration.
             render.render_manifest_files(deployment, {})
@@ -127,13 +128,32 @@ class DeploymentBuilder:
         ]
 
 
+def has_deployed_store():
+    """Return whether the open secret store is one that the cluster's hosts also have."""
+    state = store.read_state()
+    return bool(state and state.content and not state.is_local)
+
+
+def require_deployed_secrets(options):
+    """Raise OperationError if a migration would generate other passwords than those of the running cluster."""
+    if options["kubernetes_bootstrap"] != "new" and not (store.read_state() is None or store.read_files(store.FILES)):
+        raise OperationError(
+            f"kubernetes_bootstrap is {options['kubernetes_bootstrap']}, but this controller has no copy of the cluster's secrets",
+            "Run secrets.yml first, because this playbook contacts no host.",
+        )
+
+
 def issue_certificates(builder: DeploymentBuilder, deployment, check_mode):
     """Issue certificates and return (reasons for issuing, certificates by purpose).
 
     In check mode, placeholders replace missing certificates so that the manifests can still be rendered. Raises AggregateError or OSError.
     """
     settings = builder.first_host.settings
-    directory = settings.tls_dir
+    directory = store.locate_tls_dir(settings.tls_provider, settings.tls_dir)
+    # This playbook contacts no host, so it cannot add to the store of a deployed cluster. The manifests contain these keys anyway.
+    issued = os.path.expanduser(os.path.join(builder.secrets_dir, HOST, "tls"))
+    if has_deployed_store() and not os.path.exists(os.path.join(directory, "ca.crt")):
+        directory = issued
     if settings.tls_provider == "own":
         raise OperationError(
             "tls_provider is set to 'own', but certificates for Kubernetes can only be issued by the cluster CA",
@@ -144,6 +164,7 @@ def issue_certificates(builder: DeploymentBuilder, deployment, check_mode):
         name,
         datetime.datetime.now(datetime.UTC),
         *(settings.tls_days, settings.tls_renew_days, settings.tls_ca_days, settings.tls_client_days),
+        leaves_dir=issued,
     )
     server = DesiredCertificate(name, deployment.valkey_service, tuple(deployment.list_valkey_dns_names()))
     leaves = {"valkey": server} if deployment.valkey else {}
@@ -151,10 +172,11 @@ def issue_certificates(builder: DeploymentBuilder, deployment, check_mode):
     clients = {CLIENT: DesiredCertificate(name, CLIENT, (), ("client",))} if is_migration else {}
     if not leaves and not clients:
         return {}, {}
-    outcome = CertificateStore(directory, terms, check_mode).ensure_certificates(HOST, leaves, clients)
+    with store.change_secrets(directory):
+        outcome = CertificateStore(directory, terms, check_mode).ensure_certificates(HOST, leaves, clients)
     found = {service: split_pem_bundle(outcome.internal_ca_pem, pem) for service, pem in outcome.pems.items()}
     if is_migration:
-        pair = [read_file_if_exists(os.path.join(directory, "clients", CLIENT + end)) for end in (".key", ".crt")]
+        pair = [read_file_if_exists(os.path.join(issued, "clients", CLIENT + end)) for end in (".key", ".crt")]
         pem = None if None in pair else b"".join(filter(None, pair)).decode()
         found["machines"] = split_pem_bundle(outcome.internal_ca_pem, pem)
     return outcome.issue_reasons, found

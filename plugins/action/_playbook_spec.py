@@ -31,6 +31,7 @@ from ..plugin_utils.outdated import REMOVED_VARIABLES, REMOVED_WORKLOAD, OldRele
 from ..plugin_utils.playbook_spec import host_policy as policies
 from ..plugin_utils.playbook_spec import names, specification, usage, values
 from ..plugin_utils.preflight import text
+from ..plugin_utils.secrets import store
 
 DISPLAY = Display()
 COLLECTION = Path(os.path.realpath(__file__)).parents[2]
@@ -40,6 +41,7 @@ NAMESPACE = "holdfast.persistence."
 preload.install_pre_fork_hooks()
 # Exit handlers run in reverse order, so this one runs before Ansible deletes its temporary directory.
 atexit.register(lambda: payload_cache.locate_payload_cache().save())
+atexit.register(store.delete_decrypted_files)
 
 
 class ActionModule(ActionBase):
@@ -119,18 +121,24 @@ class ActionModule(ActionBase):
             left_out = "; ".join([f"{', '.join(down)} (cluster_hosts_down)", *steps])
             DISPLAY.warning(f"Skipping {left_out}. Run site.yml once the skipped hosts are back online.")
         used = [name for name in policies.expand_host_selectors(policy.uses, groups) if name not in (*down, *lost)]
+        is_offline, is_open = validation.secret_store == "controller", store.STATE.exists()
+        lock_hosts = [] if is_offline else policies.select_run_lock_hosts(groups, [*down, *lost])
+        readable = [] if is_offline or is_open else policies.expand_host_selectors(["all"], groups)
         return {
             **result,
             "changed": False,
+            "secret_store": validation.secret_store,
+            "is_store_open": is_open,
+            "store_hosts": [name for name in readable if name in running or name in lock_hosts],
             "options": {**task_vars.get("__options", {}), **chosen},
             "down": [
                 name for name in policies.expand_host_selectors(["all", "every host"], groups) if name in (*down, *lost)
             ],
             "used": used,
             "next_step_advice": specs[playbook].advice,
-            "identity_checks": validation.list_identity_checks(chosen),
+            "identity_checks": list(validation.identity_checks),
             "resolves_later": validation.resolves_later,
-            "lock_hosts": policies.select_run_lock_hosts(groups, [*down, *lost]),
+            "lock_hosts": lock_hosts,
             "peers": [name for name in used if name not in selected and policy.limit == "running"],
         }
 

@@ -10,7 +10,9 @@ import contextlib
 import functools
 import os
 import shutil
+import ssl
 import subprocess
+import time
 from dataclasses import replace
 
 from ansible.plugins.action import ActionBase
@@ -31,6 +33,7 @@ from ..plugin_utils.model.settings import Settings
 from ..plugin_utils.model.variables import VariableError
 from ..plugin_utils.preflight import validation
 from ..plugin_utils.preflight.rule import Problem
+from ..plugin_utils.secrets import store
 
 # The remove_node.yml tag for each inventory group.
 TAGS = {"etcd": "etcd", "postgresql": "patroni", "balancer": "balancer", "valkey": "valkey", "backup": "pgbackrest"}
@@ -105,22 +108,36 @@ def inspect_controller_dirs(settings: Settings) -> ControllerFacts:
     facts = ControllerFacts(ansible_core=(int(major), int(minor)))
     with contextlib.suppress(VariableError):
         directory = settings.cluster_secrets_dir
-        facts = facts._replace(secrets=list_file_names(directory), invalid_secrets=tuple(check_secret_files(directory)))
+        files = str(store.locate(directory)) if directory else ""
+        facts = facts._replace(secrets=list_file_names(files), invalid_secrets=tuple(check_secret_files(files)))
         facts = facts._replace(exposed=list_non_private_paths(directory), tracked=list_git_tracked_files(directory))
     with contextlib.suppress(VariableError):
-        if directory := settings.tls_dir:
-            members, clients = (read_ca_digests(os.path.join(directory, name)) for name in ("ca.crt", "clients-ca.crt"))
-            facts = facts._replace(ca_digests=frozenset(members), client_ca_digests=frozenset(clients))
+        if directory := store.locate_tls_dir(settings.tls_provider, settings.tls_dir):
+            paths = [os.path.join(directory, name) for name in ("ca.crt", "clients-ca.crt")]
+            members, clients = (frozenset(read_ca_digests(path)) for path in paths)
+            facts = facts._replace(ca_digests=members, client_ca_digests=clients, ca_days_left=read_days_left(paths))
     with contextlib.suppress(VariableError):
         facts = facts._replace(unwritable=find_unwritable_path(settings.monitoring_export_dir))
     return facts
+
+
+def read_days_left(paths):
+    """Return the days until one of some PEM files has no valid CA, or None if none has a CA."""
+    ends = []
+    for path in paths:
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        # The tls role reports a file that is missing or damaged.
+        with contextlib.suppress(OSError, ValueError):
+            context.load_verify_locations(path)
+            ends.append(max(ssl.cert_time_to_seconds(ca["notAfter"]) for ca in context.get_ca_certs()))
+    return int((min(ends) - time.time()) // 86400) if ends else None
 
 
 def list_file_names(directory):
     """Return the file names in a directory, or an empty set if it does not exist."""
     if not directory or not os.path.isdir(directory):
         return frozenset()
-    return frozenset(entry.name for entry in os.scandir(directory) if entry.is_file())
+    return frozenset(entry.name for entry in os.scandir(directory) if entry.is_file() and entry.name != ".gitignore")
 
 
 def check_secret_files(directory):
@@ -143,7 +160,9 @@ def list_non_private_paths(directory):
     paths = [os.path.join(parent, name) for parent, _directories, names in os.walk(directory) for name in names]
     return (
         directory,
-        *sorted(path for path in paths if os.lstat(path).st_mode & 0o077 and not path.endswith(".gitignore")),
+        *sorted(
+            path for path in paths if os.lstat(path).st_mode & 0o077 and not path.endswith((".gitignore", store.FILE))
+        ),
     )
 
 
@@ -154,7 +173,7 @@ def list_git_tracked_files(directory):
     if not directory or not os.path.isdir(directory) or git is None:
         return ()
     listed = subprocess.run([git, "-C", directory, "ls-files", "-z"], capture_output=True, text=True, check=False)
-    return tuple(name for name in listed.stdout.split("\0") if name and name != ".gitignore")
+    return tuple(name for name in listed.stdout.split("\0") if name not in ("", ".gitignore", store.FILE))
 
 
 def find_unwritable_path(directory):

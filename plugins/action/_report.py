@@ -30,7 +30,7 @@ from ..plugin_utils.ansible_adapter.variables import get_untemplated_vars
 from ..plugin_utils.arguments import parse_argument_spec
 from ..plugin_utils.builtin_types import to_builtin
 from ..plugin_utils.monitoring.report import page, terminal
-from ..plugin_utils.secrets import recovery_kit
+from ..plugin_utils.secrets import store
 from ..plugin_utils.tls.rotation_steps import STATE_FILE
 
 DISPLAY = Display()
@@ -72,9 +72,8 @@ class ActionModule(ActionBase):
         if options["view"] == "status":
             print_output(options["format"], status, terminal.render_status(status))
             return {**result, "changed": False}
-        kit = recovery_kit.check_kit_is_current(*recovery_kit.build_current_kit(self._loader, task_vars))
         findings = sort_by_severity(
-            [*collect_findings(status, answers, plan, options), *kit, *check_unfinished_rotations(plan)]
+            [*collect_findings(status, answers, plan, options), *check_unfinished_rotations(plan)]
         )
         if options["view"] == "report":
             return {**result, **self._write_report(options["file"], status, findings)}
@@ -112,21 +111,21 @@ class ActionModule(ActionBase):
 
 
 def check_unfinished_rotations(plan):
-    """Yield a warning for each unfinished rotation, whose progress is recorded only on the controller."""
-    directory = Path(plan["secrets_dir"]).expanduser()
+    """Yield a warning for each unfinished rotation, whose progress is recorded in the secret store."""
+    directory = store.locate(plan["secrets_dir"])
     files = sorted(path.name for pattern in ("*.next", "*.previous") for path in directory.glob(pattern))
     unfinished = {}
     if files:
         unfinished[f"A password rotation is unfinished ({', '.join(files)})"] = (
             "Run rotate_passwords.yml, update the applications, then run it with rotate_passwords_finish=true."
-            " Delete the files of users that were removed in the meantime."
+            " If the inventory's password was changed, only the last step is needed."
         )
     if Path(plan["tls"]["dir"], STATE_FILE).expanduser().exists():
         unfinished["A certificate rotation is unfinished"] = (
             "Run rotate_certificates.yml, which names any remaining step."
         )
     for found, remedy in unfinished.items():
-        yield Finding("operation_unfinished", "warning", "controller", found, "a finished operation", remedy)
+        yield Finding("operation_unfinished", "warning", "secret store", found, "a finished operation", remedy)
 
 
 def compare_agent_versions(answer):

@@ -6,19 +6,18 @@
 
 from __future__ import annotations
 
-import os
-
 from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
 
 from ..module_utils.errors import OperationError
+from ..module_utils.host.files.content import read_text
 from ..modules._resolve_inventory import DOCUMENTATION
 from ..plugin_utils.ansible_adapter.variables import get_task_variables
 from ..plugin_utils.arguments import parse_argument_spec
 from ..plugin_utils.builtin_types import to_builtin
-from ..plugin_utils.model import inventory, plan, role_specs
+from ..plugin_utils.model import inventory, plan, role_specs, secrets
 from ..plugin_utils.outdated import reject_renamed_variables
-from ..plugin_utils.secrets import resolver
+from ..plugin_utils.secrets import resolver, store
 
 # Ansible imports an action in its main process, so every later task inherits this instead of loading it again.
 PRELOADED = (resolver, role_specs.load_defaults(), role_specs.load_role_vars(), role_specs.index_options_by_name())
@@ -47,6 +46,7 @@ class ActionModule(ActionBase):
             applications = read_recorded_application_entries(hosts[0].settings.cluster_secrets_dir)
             for name in playing:
                 plans[name] = plan.build_host_plan(cluster, cluster.hosts[name], applications)
+                locate_certificates(plans[name]["tls"])
         except OperationError as error:
             raise AnsibleActionFail(f"{name}: {str(error).removesuffix('.')}. Nothing was changed.") from None
         except (AttributeError, LookupError, TypeError, ValueError) as error:
@@ -58,8 +58,11 @@ class ActionModule(ActionBase):
 
 def read_recorded_application_entries(secrets_dir):
     """Return the users and certificates that applications have added in earlier runs, each as `VARIABLE NAME`."""
-    path = os.path.join(secrets_dir, "applications")
-    if not os.path.isfile(path):
-        return []
-    with open(path, encoding="utf-8") as stream:
-        return [line for line in stream.read().splitlines() if line]
+    return [line for line in read_text(str(store.locate(secrets_dir) / secrets.APPLICATIONS)).splitlines() if line]
+
+
+def locate_certificates(section):
+    """Point the directories in a plan's `tls` section at the decrypted files. A variable that depends on facts may be missing."""
+    for key in ("dir", "keys_dir"):
+        if key in section:
+            section[key] = store.locate_tls_dir(section.get("provider"), section[key])

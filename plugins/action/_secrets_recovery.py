@@ -2,7 +2,7 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Action plugin that copies a host's secrets and certificates to the secrets directory on the controller."""
+"""Action plugin that copies a host's secrets and certificates to the secret store."""
 
 from __future__ import annotations
 
@@ -14,6 +14,7 @@ from ansible.module_utils.common.validation import check_type_path
 from ..module_utils.errors import OperationError
 from ..plugin_utils.ansible_adapter.actions import hide_module_output
 from ..plugin_utils.remote_action import RemoteAction
+from ..plugin_utils.secrets import store
 from ..plugin_utils.secrets.recovery import extract_secrets, is_same_secret
 from ..plugin_utils.tls.action_support import build_issuance_options
 from ..plugin_utils.tls.recovery import recover_tls_directory
@@ -34,9 +35,9 @@ def store_missing_secrets(directory: str, found: dict[str, str], check_mode: boo
             conflicting.append(name)
     if conflicting:
         raise OperationError(
-            f"Secrets in {directory} differ from those on this host: {', '.join(conflicting)}."
+            f"Secrets in the store differ from those on this host: {', '.join(conflicting)}."
             " A password rotation may have been interrupted",
-            "Write the correct value to the file, or delete the file to use this host's value. Then rerun with --limit set to this host.",
+            "Import the correct value with secrets.yml, and rerun with --limit set to the hosts that have it.",
         )
     return written
 
@@ -61,11 +62,12 @@ class ActionModule(RemoteAction):
         pems = {os.path.basename(path): text for path, text in files.items() if path.startswith(plan["tls_dir"])}
         try:
             found = extract_secrets(files, plan["valkey"]["generated_users"], answer["verifiers"].items())
-            written = store_missing_secrets(check_type_path(plan["secrets_dir"]), found, check_mode)
-            if "ca.crt" in pems and not check_mode:
-                directory, options = check_type_path(plan["tls"]["dir"]), build_issuance_options(plan)
-                names = recover_tls_directory(directory, task_vars["inventory_hostname"], pems, options)
-                written += [f"tls/{name}" for name in names]
+            with store.change_secrets(located := store.locate(plan["secrets_dir"])):
+                written = store_missing_secrets(str(located), found, check_mode)
+                if "ca.crt" in pems and not check_mode:
+                    directory, options = check_type_path(plan["tls"]["dir"]), build_issuance_options(plan)
+                    names = recover_tls_directory(directory, task_vars["inventory_hostname"], pems, options)
+                    written += [f"tls/{name}" for name in names]
         except (OperationError, OSError) as error:
             raise AnsibleActionFail(f"secrets_recovery: {error}") from None
         return {**result, "changed": bool(written), "written": written}

@@ -14,6 +14,7 @@ from ..module_utils.errors import OperationError
 from ..modules._tls_files import DOCUMENTATION
 from ..plugin_utils.arguments import parse_argument_spec
 from ..plugin_utils.builtin_types import to_builtin
+from ..plugin_utils.secrets import store
 from ..plugin_utils.service_action import ServiceDeployAction
 from ..plugin_utils.tls import revocation
 from ..plugin_utils.tls.action_support import build_issuance_options, report_certificate_errors
@@ -48,10 +49,13 @@ def load_or_issue_certificates(
     if not (check_mode or may_create_ca or os.path.exists(ca_path := os.path.join(directory, "ca.crt"))):
         raise OperationError(
             f"{ca_path} is missing. Only site.yml can create a CA",
-            "Copy the secrets directory from the original controller, or run site.yml for a new cluster.",
+            "Run it if this is a new cluster. Otherwise, see docs/runbooks/secrets-directory.md.",
         )
     clients = {name: DesiredCertificate(plan["name"], name, (), ("client",)) for name in map(str, tls["clients"])}
-    return CertificateStore(directory, options, check_mode).ensure_certificates(host, services, clients, tls["formats"])
+    with store.change_secrets(directory):
+        return CertificateStore(directory, options, check_mode).ensure_certificates(
+            host, services, clients, tls["formats"]
+        )
 
 
 def build_file_arguments(plan: dict, outcome: HostCertificates) -> tuple[list[dict], list[str]]:
@@ -96,7 +100,6 @@ class ActionModule(ServiceDeployAction):
         if result.get("failed"):
             return result
         lines = [f"# {name} is issued: {reason}\n" for name, reason in outcome.issue_reasons.items()]
-        lines += [f"# {name} is encrypted\n" for name in outcome.encrypted_key_files]
         result["issued"] = outcome.issue_reasons
         result["changed"] = bool(result.get("changed") or lines)
         result["changed_paths"] = [*result.get("changed_paths", []), *pending]

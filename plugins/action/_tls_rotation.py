@@ -11,6 +11,7 @@ from ansible.plugins.action import ActionBase
 
 from ..modules._tls_rotation import DOCUMENTATION
 from ..plugin_utils.arguments import parse_argument_spec
+from ..plugin_utils.secrets import store
 from ..plugin_utils.tls.action_support import build_issuance_options, report_certificate_errors
 from ..plugin_utils.tls.rotation import CertificateRotation
 
@@ -24,8 +25,8 @@ class ActionModule(ActionBase):
         result = super().run(tmp, task_vars)
         _checked, params = self.validate_argument_spec(parse_argument_spec(DOCUMENTATION))
         plan, step = task_vars["cluster_plan"], params["step"]
-        with report_certificate_errors():
-            directory = check_type_path(plan["tls"]["dir"])
+        directory = check_type_path(plan["tls"]["dir"])
+        with report_certificate_errors(), store.change_secrets(directory):
             rotation = CertificateRotation(directory, build_issuance_options(plan), self._task.check_mode)
             changes = rotation.mark_step_verified(step) if params["verified"] else rotation.start_step(step)
         return {**result, "changed": bool(changes), "steps": changes}

@@ -6,10 +6,8 @@
 
 from __future__ import annotations
 
-import contextlib
 import re
 import shlex
-from pathlib import Path
 
 from ansible.errors import AnsibleActionFail, AnsibleConnectionFailure
 from ansible.plugins.action import ActionBase
@@ -21,7 +19,7 @@ from ..plugin_utils.ansible_adapter import preload
 from ..plugin_utils.arguments import parse_argument_spec
 from ..plugin_utils.model import inventory, services
 from ..plugin_utils.outdated import SINGLE_CA_STEP, OldReleaseError, has_client_ca
-from ..plugin_utils.tls.common_name import COMMON_NAME_LIMIT
+from ..plugin_utils.secrets import store
 
 READ_NAME = "sed 's/^/cluster=/' /etc/holdfast/cluster-name 2>/dev/null"
 # Release 0.3 added cluster-name and tuning.json. On a host with the peers file of release 0.4, a missing file is only drift.
@@ -84,8 +82,6 @@ class ActionModule(ActionBase):
                 self._require_unused_host(task_vars)
             if found and "deployed_vip" in options["checks"] and "balancer" in task_vars["group_names"]:
                 require_unchanged_vip(host, settings, parse_key_value_lines(output, "vip"))
-            if "own_secrets" in options["checks"]:
-                require_unshared_secrets(settings)
             if unmounted := ", ".join(parse_key_value_lines(output, "unmounted")):
                 raise OperationError(
                     f"{unmounted} on {host} is used for cluster data but is not mounted", mounts.REMEDY
@@ -172,7 +168,11 @@ def require_supported_release(host, settings, outdated):
     if "host" in outdated:
         raise OldReleaseError(f"{host} still has the configuration of release 0.1 or 0.2", "run site.yml on all hosts")
     # An external CA may issue all certificates. If the controller has a client CA, the host only has to receive it.
-    if "ca" in outdated and settings.tls_provider == "internal" and not has_client_ca(settings.tls_dir):
+    if (
+        "ca" in outdated
+        and settings.tls_provider == "internal"
+        and not has_client_ca(str(store.locate(settings.tls_dir)))
+    ):
         raise OldReleaseError(f"{host} uses a single CA for members and clients", SINGLE_CA_STEP)
 
 
@@ -182,23 +182,6 @@ def require_unchanged_vip(host, settings, deployed):
         raise OperationError(
             f"cluster_vip is {vip}, but {host} is configured with {', '.join(deployed) or 'no virtual IP'}",
             "Run site.yml first, which checks that the address is free, or revert cluster_vip",
-        )
-
-
-def require_unshared_secrets(settings):
-    """Raise OperationError if the internal CA has also issued host certificates for another cluster, which still needs the secrets."""
-    # Imported lazily, because every playbook runs this action and the cryptography package is slow to load.
-    from ..plugin_utils.tls.certificates import read_subject_organizations  # noqa: PLC0415
-
-    clusters = set()
-    for path in Path(settings.tls_dir).glob("hosts/*/*.pem") if settings.tls_provider == "internal" else ():
-        # A damaged certificate is of no use to any cluster.
-        with contextlib.suppress(ValueError):
-            clusters |= read_subject_organizations(path.read_bytes())
-    if others := ", ".join(sorted(clusters - {settings.cluster_name[:COMMON_NAME_LIMIT]})):
-        raise OperationError(
-            f"{settings.tls_dir} is also used by the cluster {others}",
-            "Omit destroy_secrets. If that cluster no longer needs the secrets, delete the directory manually",
         )
 
 

@@ -2,17 +2,19 @@
 # Apache License 2.0 (see LICENSE) or, at your option,
 # GNU General Public License v3.0+ (see LICENSES/GPL-3.0-or-later.txt)
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Lookup that generates a secret on first use and stores it on the controller."""
+"""Lookup that returns a secret, and generates it on first use."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: secret
-short_description: Retrieve or generate a random secret stored on the controller
+short_description: Retrieve or generate a random secret
 version_added: 0.1.0
 author: The holdfast.persistence authors (@holdfast)
 description:
-  - Returns the contents of each file in O(dir) that is named in O(_terms). If a file does not exist, it is created with mode 0600.
+  - If O(dir) is a cluster's C(cluster_secrets_dir), returns the secrets from its encrypted store, which a vault password must open.
+    Outside that cluster's playbooks, the copy on the controller is read, and no secret can be added.
+  - For any other directory, returns the contents of each file that is named in O(_terms). A missing file is created with mode 0600.
   - The lookup can generate a secret only after the P(holdfast.persistence.preflight#role) role has run. C(site.yml) includes this role.
     The lookup fails if the cluster already uses a different value for the secret.
   - In check mode, no files are created and a placeholder of the same length is returned for a missing secret.
@@ -48,6 +50,7 @@ _raw:
 from ansible.errors import AnsibleError
 from ansible.plugins.lookup import LookupBase
 
+from ..module_utils.errors import OperationError
 from ..plugin_utils.secrets.resolver import get_secret_creation_options, read_or_create_secret
 
 
@@ -62,5 +65,5 @@ class LookupModule(LookupBase):
                 read_or_create_secret(directory, term, length, **get_secret_creation_options(variables or {}))
                 for term in terms
             ]
-        except (OSError, ValueError) as error:
+        except (OperationError, OSError, ValueError) as error:
             raise AnsibleError(f"secret: {error}") from error

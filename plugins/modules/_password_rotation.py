@@ -9,7 +9,7 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: _password_rotation
-short_description: Perform one password rotation step in the secrets directory
+short_description: Perform one password rotation step in the secret store
 author: The holdfast.persistence authors (@holdfast)
 description:
   - Runs on the controller and reads the secret names from C(cluster_plan). Each step is safe to repeat.

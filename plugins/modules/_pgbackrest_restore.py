@@ -283,9 +283,7 @@ def require_safe_patroni_start(module: AnsibleModule, local: LocalRestoreHost) -
         return {}
     found = local.read_catalog()
     if problem := found.describe_unreadable_repository():
-        remedy = (
-            f"{catalog.UNREADABLE}. If the secrets directory was lost, run disaster_recovery.yml with the recovery kit"
-        )
+        remedy = f"{catalog.UNREADABLE}. Check the repository's passphrase; see docs/backup.md"
         raise OperationError(problem, remedy)
     reject_shared_repository(params, local, found)
     if found.backups and not params["new_cluster"]:

@@ -38,6 +38,19 @@ options:
     description: Number of seconds after which the lock expires unless it is renewed.
     type: int
     default: 60
+  secret_store:
+    description: The run's revision of the secret store, which replaces an earlier one on the host. Any other copy fails the task.
+      Set by the action plugin.
+    type: dict
+    suboptions:
+      cluster: {description: Name of the cluster., type: str, required: true}
+      content: {description: The encrypted revision., type: str, default: ""}
+      ancestors: {description: Digests of the earlier revisions., type: list, elements: str, default: []}
+      abandoned: {description: Digests of revisions that are kept under another name., type: list, elements: str, default: []}
+  is_held:
+    description: Whether the run has acquired the lock already, and only stores O(secret_store).
+    type: bool
+    default: false
 """
 
 EXAMPLES = r"""
@@ -47,9 +60,12 @@ EXAMPLES = r"""
 import json
 import os
 import time
+from collections.abc import Callable
 
 from ansible.module_utils.basic import AnsibleModule
 
+from ..module_utils.errors import OperationError
+from ..module_utils.host.files import secret_store
 from ..module_utils.host.files.content import create_directories, read_text, replace_file
 from ..module_utils.host.files.lock import try_lock
 
@@ -73,10 +89,12 @@ def read_lock_holder(path: str, seconds: int) -> dict[str, str]:
     return record if is_valid and abs(age) < seconds else {}
 
 
-def acquire_lock(path: str, record: dict[str, str], seconds: int, dead: str = "") -> tuple[bool, dict[str, str]]:
+def acquire_lock(
+    path: str, record: dict[str, str], seconds: int, dead: str = "", prepare: Callable[[], None] = lambda: None
+) -> tuple[bool, dict[str, str]]:
     """Acquire the lock unless another live run holds it. Return (newly acquired, conflicting lock record).
 
-    Raises OSError.
+    prepare is called first, once no other run can interfere. Raises its errors and OSError.
     """
     create_directories(os.path.dirname(path))
     guard = os.open(path + ".guard", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
@@ -86,6 +104,7 @@ def acquire_lock(path: str, record: dict[str, str], seconds: int, dead: str = ""
         found = read_lock_holder(path, seconds)
         if found and found["id"] not in (record["id"], dead):
             return False, found
+        prepare()
         # The .begun file outlives the run, so that holdfast-metrics reports a run between two scrapes. The file named after the run
         # allows the action plugin to distinguish a lost lock from a reboot.
         for name in (path, f"{path}.begun", f"{path}.{record['id']}"):
@@ -103,17 +122,27 @@ def main() -> None:
             "id": {"type": "str", "required": True},
             "who": {"type": "str", "required": True},
             "dead": {"type": "str", "default": ""},
+            "secret_store": {"type": "dict", "options": secret_store.ARGUMENTS, "no_log": False},
+            "is_held": {"type": "bool", "default": False},
         },
         supports_check_mode=True,
     )
     params = module.params
     if module.check_mode:
         module.exit_json(changed=False, taken=False)
+    changes = []
+
+    def update_secret_store() -> None:
+        # A run that has lost the lock must not take it again.
+        if params["is_held"] and read_lock_holder(params["path"], params["seconds"]).get("id") != params["id"]:
+            raise OperationError("This run no longer holds the lock")
+        if params["secret_store"] and secret_store.update_copy(params["secret_store"]):
+            changes.append(f"update {secret_store.get_path(params['secret_store']['cluster'])}")
+
     try:
-        taken, other = acquire_lock(
-            params["path"], {"id": params["id"], "who": params["who"]}, params["seconds"], params["dead"]
-        )
-    except OSError as error:
+        record = {"id": params["id"], "who": params["who"]}
+        taken, other = acquire_lock(params["path"], record, params["seconds"], params["dead"], update_secret_store)
+    except (OperationError, OSError) as error:
         module.fail_json(msg=f"Cannot acquire the run lock: {error}.")
     if other:
         module.fail_json(
@@ -121,7 +150,7 @@ def main() -> None:
             msg=f"The cluster is locked by {other['who']}. Wait for that run to finish, then rerun the playbook. "
             f"A stale lock expires after {params['seconds']} s. Nothing was changed.",
         )
-    module.exit_json(changed=False, taken=taken)
+    module.exit_json(changed=bool(changes), changes=changes, taken=taken)
 
 
 if __name__ == "__main__":

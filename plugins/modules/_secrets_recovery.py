@@ -9,10 +9,10 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: _secrets_recovery
-short_description: Rebuild a lost secrets directory from the hosts
+short_description: Rebuild a lost secret store from the hosts
 author: The holdfast.persistence authors (@holdfast)
 description:
-  - Reads the secrets and certificates used by a host's services and writes them to the secrets directory on the controller.
+  - Reads the secrets and certificates used by a host's services and writes them to the secret store on the controller.
     Run it on all hosts.
   - The action plugin takes the options from C(cluster_plan).
   - Existing files are preserved. The task fails if an existing secret differs from the one on the host.
@@ -26,7 +26,7 @@ options:
     type: int
     default: 5432
   postgresql_users:
-    description: PostgreSQL users whose passwords are stored in the secrets directory.
+    description: PostgreSQL users whose passwords are stored in the secret store.
     type: list
     elements: str
     default: []

@@ -22,10 +22,9 @@ options:
       - V(same_peers) rejects a host whose recorded peers are running but missing from the inventory.
       - V(unused) rejects a host that was never configured but runs one of the cluster's services.
       - V(deployed_vip) rejects a new virtual IP, for playbooks that configure keepalived without a preflight.
-      - V(own_secrets) rejects secrets that another cluster also uses.
     type: list
     elements: str
-    choices: [same_peers, unused, deployed_vip, own_secrets]
+    choices: [same_peers, unused, deployed_vip]
     default: [same_peers]
   peers:
     description: Other cluster hosts that must be reachable from this host over TCP.

@@ -6,6 +6,7 @@ The state is kept in Ansible's temporary directory on the controller, which is p
 
 from __future__ import annotations
 
+import atexit
 import contextlib
 import json
 import os
@@ -15,13 +16,14 @@ import sys
 import time
 from collections.abc import Mapping
 from typing import Any
-from urllib.parse import quote
+from urllib.parse import quote, unquote
 
 from ansible.utils.display import Display
 
-from ..module_utils.host.files.content import replace_file
-from ..module_utils.host.polling import poll
-from .ansible_adapter.workers import RUN_DIRECTORY, get_main_pid, register_worker_hook
+from ..module_utils.host.files.content import read_text, replace_file
+from ..module_utils.host.polling import poll, wait_until
+from ..module_utils.monitoring.status.run_history import UNCHANGED
+from .ansible_adapter.workers import RUN_DIRECTORY, get_main_pid, register_playbook_hook, register_worker_hook
 
 # One file per lock host. Its modification time is the time until which no other run can take over the lock there.
 LEASES = RUN_DIRECTORY / "holdfast-leases"
@@ -33,6 +35,9 @@ STOP_REASON = RUN_DIRECTORY / "holdfast-stop-reason"
 RENEWAL_TIMEOUT = 120
 # Exists once a module of the collection has changed something or failed, on any host.
 CHANGE_MARKER = RUN_DIRECTORY / "holdfast-changed"
+# The result of the run, which is written when ansible-playbook begins to exit. It then waits this many seconds for the lock's release.
+RESULT = RUN_DIRECTORY / "holdfast-result"
+RELEASE_TIMEOUT = 5
 # One directory per host, with the result of each request that the host satisfies (service_action.py), and their lifetime in seconds.
 CACHED_RESULTS = RUN_DIRECTORY / "holdfast-satisfied"
 CACHED_RESULT_SECONDS = 120
@@ -49,10 +54,15 @@ def extend_run_lock_lease(host: str, until: float) -> bool:
     return is_new
 
 
+def list_leased_hosts() -> list[str]:
+    """Return the hosts on which the lock is safe."""
+    now = time.time()
+    return [unquote(path.name) for path in LEASES.glob("*") if path.stat().st_mtime > now]
+
+
 def has_run_lock_lease(other_than: str = "") -> bool:
     """Return whether the lock is safe on at least one host. That is enough, because another run needs every host that it can reach."""
-    now = time.time()
-    return any(path.stat().st_mtime > now for path in LEASES.glob("*") if path.name != quote(other_than, safe=""))
+    return any(host != other_than for host in list_leased_hosts())
 
 
 def abort_playbook_run(main: int, reason: str) -> None:
@@ -99,6 +109,37 @@ def install_abort_hooks() -> None:
 
     signal.signal(signal.SIGUSR2, exit_with_reason)
     register_worker_hook(lambda: require_run_lock_lease(main))
+
+
+def install_result_hooks() -> None:
+    """Publish the result of this ansible-playbook process when it exits, and wait until the lock hosts have logged it.
+
+    In a container, the processes that renew the lock would otherwise end with this one.
+    """
+    totals: list[Any] = [None]
+
+    def publish_result() -> None:
+        if LEASES.exists():
+            replace_file(str(RESULT), describe_result(totals[-1]), mode=0o600)
+            wait_until(lambda: not has_run_lock_lease(), RELEASE_TIMEOUT, 0.02)
+
+    register_playbook_hook(totals.append)
+    # Exit handlers run in reverse order, so this one runs before Ansible deletes its temporary directory.
+    atexit.register(publish_result)
+
+
+def describe_result(totals: Any) -> str:
+    """Return the result for the record of runs. totals is Ansible's AggregateStats, or None if the playbook did not end."""
+    if totals is None:
+        return "interrupted"
+    if not totals.changed and is_run_unchanged():
+        return UNCHANGED
+    return "failed" if any((*totals.failures.values(), *totals.dark.values())) else "succeeded"
+
+
+def read_result() -> str:
+    """Return the result of the run, or an empty string if it has not begun to exit."""
+    return read_text(str(RESULT))
 
 
 def record_disruption_start(host: str, service: str, start: float) -> bool:

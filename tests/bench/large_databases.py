@@ -15,6 +15,7 @@ import contextlib
 import json
 import os
 import re
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -163,6 +164,7 @@ def create_backup(directory: Path, mib: int, rate: float) -> float:
         lab.hosts["node1"].check_output(
             "runuser -u postgres -- timeout 900 sh -c %s", f"until {backup}; do sleep 2; done"
         )
+        shutil.copytree(lab.secrets, directory / "secrets")
         limit_incoming_traffic(lab, "node1", rate)
         started = time.monotonic()
         lab.hosts["node1"].check_output("timeout 900 runuser -u postgres -- sh -ec %s", BARE)
@@ -238,6 +240,9 @@ def measure_disaster(mib: int, seconds: float, commit: str) -> Iterator[str]:
             # A recovery adds a timeline to the bucket. MinIO never changes a file in place.
             subprocess.run(["cp", "--archive", "--link", source, copy := Path(name, checkout.name)], check=True)
             with create_hosts_with_bucket(checkout, copy) as (tree, lab):
+                # Installing the packages in advance would otherwise create another secret store than the one in the bucket.
+                if tree.directory == ROOT:
+                    shutil.copytree(copy / "secrets", lab.secrets)
                 tree.play("playbooks/site.yml", "--tags=host")
                 for host in lab.all_hosts:
                     limit_incoming_traffic(lab, host, rate)

@@ -202,7 +202,7 @@ def test_molecule_scenario_and_restore_over_ssh_leak_no_secret(
     runs += [lab.play(name) for name in ("status", "check")]
     assert [line for done in runs for line in done.stdout.splitlines() if "$REDACTED$" in line][:10] == []
 
-    known = {path.name: lab.secret(path.name) for path in lab.secrets.glob("[!.]*") if path.is_file()}
+    known = {path.name: lab.secret(path.name) for path in lab.exported.glob("[!.]*") if path.is_file()}
     known["restorer"] = password
     logs = {f"playbook {number}": done.stdout + done.stderr for number, done in enumerate(runs, start=1)}
     for name, host in lab.all_hosts.items():

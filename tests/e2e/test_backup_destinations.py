@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import json
 import subprocess
 from pathlib import Path
 
@@ -15,23 +16,14 @@ WRONG = "does not open the backups"
 
 
 @pytest.mark.nondestructive
-def test_wrong_passphrase_is_noticed_and_never_deployed(
-    lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setenv("HOLDFAST_KIT_PASSPHRASE", "the passphrase of a test kit")
-    kit, secret = tmp_path / "lab.kit", lab.secrets / "pgbackrest_main"
-    original = secret.read_text()
-    secret.write_text("AnotherPassphraseOf32Characters0\n")
-    try:
-        workload.assert_rejected(lab, WRONG, "recovery_kit", recovery_kit=kit)
-        assert not kit.exists()
-        assert WRONG in workload.read_findings(lab, "backup_passphrase")["main"]
-        workload.assert_rejected(lab, WRONG, "site", "--check")
-        workload.assert_rejected(lab, WRONG, "site", "--tags=pgbackrest")
-        workload.assert_rejected(lab, WRONG, "rotate_certificates")
-    finally:
-        secret.write_text(original)
-    assert "were verified" in lab.play("recovery_kit", recovery_kit=kit).stdout
+def test_wrong_passphrase_is_noticed_and_never_deployed(lab: Lab, tmp_path: Path) -> None:
+    repository = {"name": "main", "type": "host", "passphrase": "AnotherPassphraseOf32Characters0"}
+    (tmp_path / "wrong.json").write_text(json.dumps({"all": {"vars": {"pgbackrest_repositories": [repository]}}}))
+    wrong = lab.including(tmp_path / "wrong.json")
+    assert WRONG in workload.read_findings(wrong, "backup_passphrase")["main"]
+    workload.assert_rejected(wrong, WRONG, "site", "--check")
+    workload.assert_rejected(wrong, WRONG, "site", "--tags=pgbackrest")
+    workload.assert_rejected(wrong, WRONG, "rotate_certificates")
     workload.assert_check_passes(lab, "critical")
 
 

@@ -90,9 +90,7 @@ def test_bad_requests_failed_sql_and_refresh(lab: Lab) -> None:
         ({"passphrase": "another passphrase"}, "verify its passphrase"),
     ):
         workload.assert_rejected(clone, message, "clone", **options | {"clone_source": source | wrong})
-    workload.assert_rejected(
-        clone, "source cluster's secrets directory", "clone", cluster_secrets_dir=lab.secrets, **options
-    )
+    workload.assert_rejected(clone, "belongs to the cluster 'lab'", "clone", cluster_secrets_dir=lab.secrets, **options)
     assert "Found backup" in clone.play("clone", "--check", **options).stdout
     assert not host.exists("pgbackrest")
 

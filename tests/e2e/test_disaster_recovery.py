@@ -12,7 +12,6 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Any
 
-import psycopg
 import pytest
 from support import backups, workload
 from support.lab import Lab, eventually
@@ -35,10 +34,9 @@ PHASES = {
 
 
 @pytest.fixture
-def options(lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> dict[str, Any]:
-    """The variables of the recovery. The kit's passphrase is in the environment."""
-    monkeypatch.setenv("HOLDFAST_KIT_PASSPHRASE", "the passphrase of a test kit")
-    return {"confirm_restore": lab.cluster, "recovery_kit": tmp_path / "lab.kit"}
+def options(lab: Lab) -> dict[str, Any]:
+    """The variables of the recovery."""
+    return {"confirm_restore": lab.cluster}
 
 
 @pytest.fixture
@@ -75,16 +73,14 @@ def lose(lab: Lab, hosts: Iterable[str], after: float = 0) -> tuple[Ledger, floa
 
 
 def recover(lab: Lab, options: dict[str, Any]) -> PlaybookRun:
-    """Run the recovery, and assert that it has restored Valkey and left a healthy cluster with new credentials."""
-    old_password, started = lab.environment["PGPASSWORD"], time.monotonic()
+    """Run the recovery, and assert that it has restored Valkey and left a healthy cluster with the same credentials."""
+    started = time.monotonic()
     done = lab.play(PLAYBOOK, **options)
     print(f"recovered in {time.monotonic() - started:.0f} s: {done.summary}")
     print(*(f"{one['play']['duration']['start']} {one['play']['name']}" for one in done.report["plays"]), sep="\n")
     assert "last commit at" in done.summary["postgresql"] and "(backup " in done.summary["postgresql"]
     assert done.summary["valkey"].startswith(f"{KEYS + 5:,} keys")
-    lab.play("molecule/default/connection.yml")
-    with pytest.raises(psycopg.OperationalError, match="authentication failed"):
-        lab.connect(password=old_password)
+    lab.connect().close()
     assert valkey_load.find_missing_keys(7001, KEYS, 5, lab.valkey_login) == []
     with valkey_load.connect_to_cluster(7001, lab.valkey_login) as client:
         assert client.get("after") is None
@@ -99,17 +95,17 @@ def assert_converged(lab: Lab, options: dict[str, Any]) -> None:
     workload.assert_rejected(lab, "Expected empty hosts", PLAYBOOK, **options)
 
 
-@pytest.mark.e2e("recovery_kit", PLAYBOOK, seconds=230, always=True)
+@pytest.mark.e2e(PLAYBOOK, seconds=230, always=True)
 def test_total_loss(lab: Lab, store: object_stores.LockedStore, options: dict[str, Any], tmp_path: Path) -> None:
     lab = backups.add_store(lab, store, tmp_path / "store.json")
-    lab.play("recovery_kit", recovery_kit=options["recovery_kit"])
     back_up_valkey(lab, "--upload")
     for listing in ("--repo=1 --recurse repo-ls", "--repo=2 --recurse repo-ls"):
         found = eventually(functools.partial(backups.run_pgbackrest, lab, listing), lambda names: "heartbeat-" in names)
         assert "heartbeat-" in found
     ledger, archived = lose(lab, lab.all_hosts)
     backups.install_store_ca(lab, store)
-    workload.assert_rejected(lab, "cannot be read without", PLAYBOOK, confirm_restore=lab.cluster)
+    lost = [{"name": "main", "type": "host"}]
+    workload.assert_rejected(lab, "cannot be read without", PLAYBOOK, pgbackrest_repositories=lost, **options)
     assert not lab.secrets.exists()
 
     recover(lab, options)
@@ -122,9 +118,6 @@ def test_total_loss(lab: Lab, store: object_stores.LockedStore, options: dict[st
 
 
 def test_interrupted_recovery_from_the_backup_host(lab: Lab, options: dict[str, Any]) -> None:
-    lab.play("recovery_kit", recovery_kit=options["recovery_kit"])
-    changed = [{"name": "main", "type": "host", "retention_full": 3}]
-    assert "recovery_kit_current" in lab.play("check", pgbackrest_repositories=changed).stdout
     back_up_valkey(lab)
     # The worst moment is just before archive_timeout closes a segment. The first timeout must have archived one by then.
     ledger, archived = lose(lab, lab.hosts, after=2 * ARCHIVE_TIMEOUT - 5)
@@ -143,7 +136,6 @@ def test_interrupted_recovery_from_the_backup_host(lab: Lab, options: dict[str, 
 
 
 def test_recovery_to_a_point_in_time(lab: Lab, options: dict[str, Any]) -> None:
-    lab.play("recovery_kit", recovery_kit=options["recovery_kit"])
     back_up_valkey(lab)
     target = lab.sql("CREATE TABLE marks AS SELECT 'before' AS name; SELECT now()", "orderdb")
     lab.sql("INSERT INTO marks VALUES ('after')", "orderdb")

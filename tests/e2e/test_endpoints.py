@@ -140,15 +140,15 @@ def test_lab_retired_application_loses_its_credentials_but_no_data(lab: Lab, end
     # An inventory that lacks an application may be outdated, so access continues until an operator confirms.
     lab.play("site")
     clients.connect_with_psql(copy, "reportsdb")
-    assert (lab.secrets / "postgresql_user_reports").exists()
+    assert (lab.exported / "postgresql_user_reports").exists()
 
     lab.play("site", confirm_retire=lab.cluster)
     assert lab.play("site").changes == {}
     with pytest.raises(AssertionError, match="FATAL"):
         clients.connect_with_psql(copy, "reportsdb")
     assert not original.exists()
-    assert not (lab.secrets / "postgresql_user_reports").exists()
-    assert not list((lab.secrets / "tls/clients").glob("reports*"))
+    assert not (lab.exported / "postgresql_user_reports").exists()
+    assert not list((lab.exported / "tls/clients").glob("reports*"))
 
     add_applications(lab)
     assert clients.connect_with_psql(original, "reportsdb", "SELECT id FROM kept") == "1"

@@ -24,7 +24,6 @@ from support.ssh import enable_ssh
 
 APPLICATIONS = [{"name": "shop", "databases": ["shopdb"]}]
 KEYS = [f"key{number}" for number in range(30)]
-KIT_PASSPHRASE = {"HOLDFAST_KIT_PASSPHRASE": "the passphrase of a test kit"}
 
 
 @dataclass
@@ -111,7 +110,7 @@ def inspect(outage: Outage, directory: Path) -> None:
     outage.play("report", report_file=directory / "report.html")
     outage.play("endpoints")
     outage.play("recover_secrets", confirm_recover_secrets=outage.lab.cluster)
-    outage.play("recovery_kit", recovery_kit=directory / "kit.yml", environment=KIT_PASSPHRASE)
+    outage.play("secrets")
 
 
 def end_outage(outage: Outage, *playbooks: str) -> None:
@@ -161,11 +160,11 @@ def test_playbooks_run_without_a_replica_host_and_update_it_later(lab: Lab, tmp_
     outage.play("destroy", confirm_destroy=lab.cluster)
 
 
-def test_playbooks_run_without_the_backup_host_and_update_it_later(lab: Lab, tmp_path: Path) -> None:
+def test_playbooks_run_without_the_backup_host_and_update_it_later(lab: Lab) -> None:
     outage = start_outage(lab, "backup1")
     outage.stops("backup")
     outage.play("site")
     switch_over(outage)
     assert "listed in cluster_hosts_down" in outage.play("check", check_fail_on="none").stdout
-    outage.play("recovery_kit", recovery_kit=tmp_path / "kit.yml", environment=KIT_PASSPHRASE)
+    outage.play("secrets")
     end_outage(outage, "site", "backup")

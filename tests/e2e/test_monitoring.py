@@ -58,7 +58,7 @@ def monitoring_address(lab: Lab) -> str:
 
 
 def prometheus_certificate(lab: Lab) -> Path:
-    return lab.secrets / "tls/hosts/backup1/monitoring.pem"
+    return lab.exported / "tls/hosts/backup1/monitoring.pem"
 
 
 def fetch(lab: Lab, url: str, certificate: Path | None) -> str:

@@ -15,7 +15,7 @@ from support.servers.event_stores import DATA, strip_rows
 from support.snapshots import create_hosts, wait_until_healthy
 from support.ssh import enable_ssh
 from support.upgrades import allow_reboots
-from support.workload import assert_rejected, load_data, read_start_markers
+from support.workload import assert_rejected, load_data, lose_passphrase, read_start_markers
 
 APPLICATIONS = f"--inventory={INVENTORIES / 'applications'}"
 
@@ -116,10 +116,10 @@ def test_secrets_are_rotated_without_a_restart_and_recovered(lab: Lab) -> None:
     assert read_start_markers(lab) == processes
     lab.wait_for_replicas()
 
-    lost = lab.secrets.rename(lab.secrets.with_name("lost"))
+    known = {name: lab.secret(name) for name in ("postgresql_superuser", "etcd_root", "valkey_admin")}
+    lose_passphrase(lab)
     lab.play("recover_secrets", confirm_recover_secrets=lab.cluster)
-    for name in ("postgresql_superuser", "etcd_root", "valkey_admin"):
-        assert lab.secret(name) == (lost / name).read_text().strip()
+    assert {name: lab.secret(name) for name in known} == known
 
 
 @pytest.mark.e2e("site", "endpoints", seconds=55)

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import psycopg
 import pytest
-from support import TLS
+from support import TLS, workload
 from support.lab import Lab
 from support.playbook import KILLS, create_seeded_random
 from support.workload import (
@@ -43,7 +43,7 @@ def certificate_digests(lab: Lab) -> dict[str, str]:
 
 def transitional_secrets(lab: Lab) -> list[Path]:
     """Return the files that exist only during a password rotation."""
-    return [*lab.secrets.glob("*.next"), *lab.secrets.glob("*.previous")]
+    return [*lab.exported.glob("*.next"), *lab.exported.glob("*.previous")]
 
 
 @pytest.mark.nondestructive
@@ -52,7 +52,7 @@ def test_invalid_input_is_rejected_before_any_change(lab: Lab) -> None:
     weak = lab.secrets / "postgresql_superuser.next"
     weak.write_text("geheim\n")
     assert_rejected(lab, "a secret of 6 characters", "rotate_passwords", "--tags", "postgresql")
-    assert transitional_secrets(lab) == [weak]
+    assert transitional_secrets(lab) == []
     weak.unlink()
 
 
@@ -85,7 +85,7 @@ def test_ca_is_replaced_in_three_steps(lab: Lab) -> None:
         if step == "finish":
             assert after == before[1:]
             files = ["ca.crt", "ca.key", "clients", "clients-ca.crt", "clients-ca.key", "hosts"]
-            assert sorted(path.name for path in (lab.secrets / "tls").iterdir()) == files
+            assert sorted(path.name for path in (lab.exported / "tls").iterdir()) == files
         if step == "switch":
             # site.yml must neither advance nor undo an unfinished rotation.
             assert_unchanged(lab)
@@ -118,17 +118,18 @@ def test_passwords_are_rotated_without_a_restart(lab: Lab) -> None:
     assert_healthy(lab)
 
 
-def test_lost_secrets_directory_is_recovered(lab: Lab, tmp_path: Path) -> None:
+def test_secrets_are_recovered_after_the_passphrase_is_lost(lab: Lab, tmp_path: Path) -> None:
     """The applications keep working with their own copies of the passwords and certificates."""
     load_data(lab)
     (old,) = read_trusted_cas(lab)
-    lost = Path(shutil.move(lab.secrets, tmp_path / "lost"))
+    lost = Path(shutil.copytree(lab.exported, tmp_path / "lost"))
+    workload.lose_passphrase(lab)
     clients = replace(lab, secrets=lost, directory=tmp_path)
     password = clients.secret("postgresql_user_orderuser")
     (tmp_path / "connection.env").write_text(f"PGUSER=orderuser\nPGPASSWORD={password}\n")
     with run_applications(clients):
-        assert_rejected(lab, "[ca_mismatch]", "site")
-        assert_rejected(lab, "After a recovery, certificates expire", "recover_secrets")
+        assert_rejected(lab, "No vault password opens", "site")
+        assert_rejected(lab, "After a recovery, no certificate", "recover_secrets")
         lab.play("recover_secrets", confirm_recover_secrets=lab.cluster)
         lab.play("rotate_certificates", rotate_certificates_ca="begin")
         shutil.copy(lab.certificate_authority, clients.certificate_authority)
@@ -137,8 +138,10 @@ def test_lost_secrets_directory_is_recovered(lab: Lab, tmp_path: Path) -> None:
     with run_applications(clients):
         lab.play("rotate_certificates", rotate_certificates_ca="switch")
     # Only the hashes of these two passwords can be recovered, and the workload needs the passwords.
+    (known := tmp_path / "known").mkdir()
     for name in ("postgresql_user_orderuser", "valkey_user_orderapp"):
-        shutil.copy(lost / name, lab.secrets)
+        shutil.copy(lost / name, known)
+    lab.play("secrets", secrets_import=known, confirm_secrets=lab.cluster)
     with run_applications(lab):
         lab.play("rotate_certificates", rotate_certificates_ca="finish")
     assert old not in read_trusted_cas(lab)

@@ -48,7 +48,7 @@ def test_pgbouncer_changes_its_system_user_only_on_request(lab: Lab) -> None:
 
 def test_revoked_certificates_are_rejected_and_their_replacements_accepted(lab: Lab, tmp_path: Path) -> None:
     """This does not start from a snapshot with revoked certificates, because the running services must load the new CRL."""
-    originals = (*lab.client_certificate, lab.secrets / "tls/hosts/node1/etcd.pem")
+    originals = (*lab.client_certificate, lab.exported / "tls/hosts/node1/etcd.pem")
     certificate, key, member = (Path(shutil.copy(path, tmp_path)) for path in originals)
     serials = [x509.load_pem_x509_certificate(path.read_bytes()).serial_number for path in (certificate, member)]
     lab.play(*SITE, tls_revoked=[f"{serial:X}" for serial in serials])

@@ -32,7 +32,6 @@ DEVELOPMENT_LAB = Snapshot(
     "one-host", ready=wait_until_booted, environment={"HOLDFAST_HOSTS": "1", "HOLDFAST_MONITORING": "1"}
 )
 HAPROXY_VALKEY_PORT = 6379
-KIT_PASSPHRASE = {"HOLDFAST_KIT_PASSPHRASE": "the passphrase of a test kit"}
 JOB = "/usr/local/sbin/holdfast-backup run %s"
 
 
@@ -140,14 +139,12 @@ def update_in_place(lab: Lab) -> None:
     assert lab.sql("SELECT pg_postmaster_start_time()") != started
 
 
-def recover_from_total_loss(lab: Lab, store: object_stores.LockedStore, directory: Path) -> None:
-    kit = directory / "lab.kit"
-    lab.play("recovery_kit", recovery_kit=kit, environment=KIT_PASSPHRASE)
+def recover_from_total_loss(lab: Lab, store: object_stores.LockedStore) -> None:
     subprocess.run(["docker", "rm", "--force", f"{lab.name}-node1"], check=True)
     shutil.rmtree(lab.secrets)
     create_hosts(lab)
     backups.install_store_ca(lab, store)
-    lab.play("disaster_recovery", confirm_restore=lab.cluster, recovery_kit=kit, environment=KIT_PASSPHRASE)
+    lab.play("disaster_recovery", confirm_restore=lab.cluster)
     lab.play("molecule/default/connection.yml")
     assert lab.sql("TABLE marks") == "kept"
     assert find_lost_keys(lab, ["kept"]) == []
@@ -195,7 +192,7 @@ def test_one_host_has_every_feature_and_grows(lab: Lab, tmp_path: Path, mode: st
         lab = install(lab, store, tmp_path, mode)
         back_up_and_restore(lab)
         update_in_place(lab)
-        recover_from_total_loss(lab, store, tmp_path)
+        recover_from_total_loss(lab, store)
         lab = lab.including(INVENTORIES / "one_host_grown")
         grow(lab, store)
         lose_first_host(lab)

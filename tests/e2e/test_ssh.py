@@ -24,6 +24,7 @@ from support import BIN, INVENTORIES, INVENTORY, ROOT, documented_commands, pack
 from support.lab import Lab, eventually
 from support.playbook import PlaybookRun
 from support.readiness import retry, wait_for_postgresql, wait_for_valkey
+from support.secret_store import read_lab_passphrase
 from support.snapshots import Snapshot, create_hosts, wait_until_booted
 
 FOREIGN = INVENTORIES / "foreign"
@@ -82,6 +83,7 @@ class Operator:
             "HOME": str(self.home),
             "LANG": "C.UTF-8",
             "ANSIBLE_NOCOLOR": "1",
+            "ANSIBLE_VAULT_PASSWORD_FILE": str(self.home / "passphrase"),
             "HOLDFAST_LAB": self.lab.name,
             "HOLDFAST_LAB_DIR": str(self.home),
             "HOLDFAST_LAB_CONNECTION": "ssh",
@@ -118,6 +120,7 @@ def create_hosts_and_operator(lab: Lab) -> None:
     home = operator.home
     create_hosts(lab)
     shutil.copytree(lab.directory / "login", home / "login")
+    (home / "passphrase").write_text(read_lab_passphrase())
     for name, source in (("lab", INVENTORY), ("foreign", FOREIGN)):
         shutil.copytree(source, home / "inventory" / name)
     (home / "ansible.cfg").write_text(
@@ -215,26 +218,10 @@ def test_ansible_settings_cause_no_drift(operator: Operator, case: str) -> None:
 
 
 @pytest.mark.nondestructive
-def test_missing_secrets_directory_is_rejected(operator: Operator) -> None:
+def test_controller_needs_no_secrets_directory(operator: Operator) -> None:
     directory = operator.home / "clone"
-    arguments = ["--extra-vars", json.dumps({"cluster_secrets_dir": str(directory)})]
-    done = operator.attempt("site", *arguments)
-    assert done.returncode != 0
-    assert "[ca_mismatch]" in done.failures
-    assert operator.attempt("switchover", *arguments).returncode != 0
-    assert not directory.exists()
-
-
-@pytest.mark.nondestructive
-def test_missing_secret_is_rejected(operator: Operator) -> None:
-    directory = operator.home / "copy"
-    shutil.copytree(operator.home / "secrets", directory)
-    (directory / "valkey_admin").unlink()
-    chown(directory)
-    done = operator.attempt("site", "--extra-vars", json.dumps({"cluster_secrets_dir": str(directory)}))
-    assert done.returncode != 0
-    assert "the secret valkey_admin is in use but missing" in done.failures
-    assert not (directory / "valkey_admin").exists()
+    assert operator.play("site", "--extra-vars", json.dumps({"cluster_secrets_dir": str(directory)})).changes == {}
+    assert {path.name for path in directory.iterdir()} == {".gitignore", "secrets.vault"}
 
 
 @pytest.mark.nondestructive

@@ -29,6 +29,7 @@ def install_sites(lab: Lab) -> None:
     create_hosts(lab)
     east().play("site")
     lab.sql("CREATE TABLE markers (number int PRIMARY KEY)", host="node1")
+    west().play("secrets", secrets_import=east().secrets / "secrets.vault")
     west().play("site")
 
 

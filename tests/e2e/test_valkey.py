@@ -142,7 +142,7 @@ def test_old_password_is_valid_until_the_rotation_finishes(lab: Lab) -> None:
         assert late.seen["errors"] == []
         with client(lab):
             lab.play("rotate_passwords", "--tags", "valkey", rotate_passwords_finish=True)
-        assert [*lab.secrets.glob("*.previous"), *lab.secrets.glob("*.next")] == []
+        assert [*lab.exported.glob("*.previous"), *lab.exported.glob("*.next")] == []
         with pytest.raises(Exception, match=r"(?i)password|auth|cluster"):
             valkey_load.connect_to_cluster(7001, old).ping()
     assert_converged(lab)

@@ -285,22 +285,18 @@ def test_host_is_added_replaced_and_removed(lab: Lab, tmp_path: Path) -> None:
     )
 
 
-def test_disaster_recovery_and_migration_to_cluster_mode(
-    lab: Lab, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
-) -> None:
-    monkeypatch.setenv("HOLDFAST_KIT_PASSPHRASE", "the passphrase of a test kit")
+def test_disaster_recovery_and_migration_to_cluster_mode(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
     with connect(lab) as client:
         client.mset(KEYS)
         one_database = back_up(lab)
         client.copy("migrated:1", "copy", destination_db=3)
     two_databases = back_up(lab)
     lab.play("restore_drill", restore_drill_engines=["valkey"])
-    lab.play("recovery_kit", recovery_kit=tmp_path / "kit")
     backups.run_pgbackrest(lab, "check")
     subprocess.run(["docker", "rm", "--force", *(f"{lab.name}-{host}" for host in lab.hosts)], check=True)
     shutil.rmtree(lab.secrets)
     create_hosts(lab)
-    lab.play("disaster_recovery", confirm_restore=lab.cluster, recovery_kit=tmp_path / "kit")
+    lab.play("disaster_recovery", confirm_restore=lab.cluster)
     wait_for_group(lab)
     with connect(lab) as client:
         assert client.mget(list(KEYS)) == list(KEYS.values())

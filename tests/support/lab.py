@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import csv
 import functools
 import json
@@ -19,10 +20,11 @@ from typing import Any, Literal, TypeVar
 
 import psycopg
 import valkey
+from ansible.parsing.vault import AnsibleVaultError
 from testinfra.backend import get_backend
 from testinfra.host import Host
 
-from support import INVENTORY, NEWEST_PSQL, TLS, playbook
+from support import INVENTORY, NEWEST_PSQL, TLS, playbook, secret_store
 from support.faults.targets import FaultTargets
 from support.playbook import InterruptedRun, PlaybookRun
 
@@ -155,6 +157,11 @@ class Lab:
         """
         words = playbook.build_command(self.inventories, name, arguments, variables)
         done = playbook.run(words, {**os.environ, **playbook.SETTINGS, **(environment or {})})
+        # Clients that read connection.env need the current certificates.
+        if (self.directory / "exported").exists():
+            # A test may have changed the passphrase.
+            with contextlib.suppress(AnsibleVaultError):
+                secret_store.export(self.directory / "secrets", self.directory / "exported")
         assert expect != "success" or done.returncode == 0, f"{name} failed:\n{done.failures}"
         assert expect != "failure" or done.returncode != 0, f"{name} succeeded, but should have failed"
         return done
@@ -254,19 +261,25 @@ class Lab:
         """The variables that a shell has after it reads the current connection.env."""
         return dict(_read_shell_variables((self.directory / "connection.env").read_text(encoding="utf-8")))
 
+    @property
+    def exported(self) -> Path:
+        """A directory with the decrypted files of the secret store. For the lab's own cluster, connection.env refers to it."""
+        name = "exported" if self.secrets.name == "secrets" else f"{self.secrets.name}-exported"
+        return secret_store.export(self.secrets, self.secrets.with_name(name))
+
     def secret(self, name: str) -> str:
         """Return a generated secret."""
-        return (self.secrets / name).read_text(encoding="utf-8").strip()
+        return (self.exported / name).read_text(encoding="utf-8").strip()
 
     @property
     def certificate_authority(self) -> Path:
         """The certificate of the internal CA."""
-        return self.secrets / "tls/ca.crt"
+        return self.exported / "tls/ca.crt"
 
     @property
     def client_certificate(self) -> tuple[Path, Path]:
         """The certificate and private key of the lab's application."""
-        directory = self.secrets / "tls/clients"
+        directory = self.exported / "tls/clients"
         return directory / "orderapp.crt", directory / "orderapp.key"
 
     # Valkey

@@ -19,7 +19,7 @@ def main() -> None:
     assert probes.keys() == lab.all_hosts.keys(), f"Expected a probe of every host, got {sorted(probes)}"
     recording = {
         "network": lab.vip.rpartition(".")[0],
-        "certificates": {name: (lab.secrets / name).read_text(encoding="utf-8") for name in CERTIFICATES},
+        "certificates": {name: (lab.exported / name).read_text(encoding="utf-8") for name in CERTIFICATES},
         "probes": probes,
     }
     RECORDING.write_text(json.dumps(recording, indent=1, sort_keys=True) + "\n", encoding="utf-8")

@@ -26,6 +26,7 @@ def enable_ssh(lab: Lab) -> Lab:
     """Install an SSH server on every host, and return a view of the lab whose playbooks use it."""
     unique = uuid4().hex[:8]
     key, inventory = lab.directory / f"ssh-{unique}", lab.directory / "ssh.json"
+    lab.directory.mkdir(exist_ok=True)
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key], check=True)
     public = key.with_suffix(".pub").read_text()
     with ThreadPoolExecutor() as pool:

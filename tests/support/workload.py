@@ -80,6 +80,12 @@ def assert_rejected(lab: Lab, text: str, playbook: str, /, *arguments: str, **va
     assert done.changes == {}, done.changes
 
 
+def lose_passphrase(lab: Lab) -> None:
+    """Encrypt the secret store with a passphrase that no later run has."""
+    lab.play("secrets", secrets_new_passphrase_file=lab.directory / "lost.passphrase")
+    (lab.directory / "lost.passphrase").unlink()
+
+
 def assert_unchanged(lab: Lab) -> None:
     """Assert that site.yml changes nothing."""
     changes = lab.play("site").changes

@@ -81,7 +81,7 @@ def test_host_stores_only_service_private_keys(host: Host) -> None:
 
 def read_secrets(lab: Lab) -> set[str]:
     """Return every secret of the lab."""
-    generated = {path.read_text().strip() for path in lab.secrets.iterdir() if path.is_file() and path.name[0] != "."}
+    generated = {path.read_text().strip() for path in lab.exported.iterdir() if path.is_file() and path.name[0] != "."}
     found = generated | {lab.environment["PGPASSWORD"], lab.environment["VALKEY_PASSWORD"]}
     assert len(found) >= 8
     assert min(map(len, found)) >= SHORTEST_SECRET
@@ -125,6 +125,7 @@ def test_no_secret_is_in_a_process_list_or_the_journal(lab: Lab, node: str, sour
 
 
 def test_secrets_on_the_controller_are_private(lab: Lab) -> None:
+    assert {path.name for path in lab.secrets.rglob("*") if path.is_file()} == {".gitignore", "secrets.vault"}
     directories = [lab.secrets, *(path for path in lab.secrets.rglob("*") if path.is_dir())]
     for directory in directories:
         assert stat.S_IMODE(directory.stat().st_mode) == 0o700, directory
@@ -132,6 +133,15 @@ def test_secrets_on_the_controller_are_private(lab: Lab) -> None:
         if path.is_file() and path.suffix != ".crt":
             assert stat.S_IMODE(path.stat().st_mode) == 0o600, path
     assert stat.S_IMODE((lab.directory / "connection.env").stat().st_mode) == 0o600
+
+
+def test_every_host_and_the_repository_have_the_secret_store(lab: Lab) -> None:
+    content = (lab.secrets / "secrets.vault").read_text()
+    for host in lab.all_hosts.values():
+        copy = host.file("/var/lib/holdfast/secrets/lab.vault")
+        assert (copy.user, copy.mode, copy.content_string) == ("root", 0o600, content)
+    repository = next(iter(lab.all_hosts.values())).file("/var/lib/pgbackrest/holdfast-secrets-lab.vault")
+    assert repository.content_string == content
 
 
 def test_git_ignores_the_lab_directory(lab: Lab) -> None:

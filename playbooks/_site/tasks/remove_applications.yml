@@ -4,7 +4,7 @@
   ansible.builtin.debug:
     msg: >-
       WARNING: Found resources for applications that are no longer in the inventory: {{ cluster_plan.applications.retired | join(', ') }}. Nothing was
-      revoked. To disable their logins and delete their passwords and certificates from the controller, rerun the playbook with
+      revoked. To disable their logins and delete their passwords and certificates, rerun the playbook with
       -e confirm_retire={{ cluster_plan.name }}. If the applications are still in use, add them back to the inventory.
   run_once: true
   when: not __retire_confirmed

@@ -50,7 +50,7 @@ RULES_BY_COMPONENT = {
         Rule("certificate_in_use", CRITICAL, "", "certificates",
              "Every server presents the certificate on disk and accepts the cluster's certificates."),
         Rule("ca_shared", CRITICAL, "", "secrets-directory", "All hosts trust a common CA."),
-        Rule("ca_known", CRITICAL, "", "secrets-directory", "The secrets directory contains the CA that the hosts trust."),
+        Rule("ca_known", CRITICAL, "", "secrets-directory", "The secret store contains the CA that the hosts trust."),
         Rule("ca_separation", WARNING, "", "", "etcd, Patroni and the Valkey cluster bus do not trust the client CA."),
     ),
     "Load balancers and pools": (
@@ -209,8 +209,7 @@ RULES_BY_COMPONENT = {
         Rule("backup_checksum_errors", CRITICAL, "backup", "backups", "The latest physical backup has no page checksum errors."),
         Rule("backup_passphrase", CRITICAL, "", "backups", "The controller's passphrases open every repository and off-site target."),
         Rule("backup_destination_shared", CRITICAL, "", "backups", "No other cluster is using a repository or an off-site prefix."),
-        Rule("recovery_kit_current", WARNING, "", "",
-             "The recovery kit, if there is one, has the current repository settings and passphrases."),
+        Rule("secret_store_copy", WARNING, "", "backups", "Every repository and off-site target has a current copy of the secret store."),
     ),
 }
 # fmt: on

@@ -442,7 +442,7 @@ def _reset_restored_passwords(server: LocalPostgresServer, settings: RestoreSett
         elif name in stored and settings.clone:
             raise OperationError(
                 f"The role {name} would have the same password in the clone as in {settings.source_stanza}",
-                "Set a different password. If the clusters share cluster_secrets_dir, start over with fresh hosts and a separate directory",
+                "Set a different password. If the clone's secrets were copied from the source, start over with fresh hosts and new secrets",
             )
     if settings.clone:
         inherited = [name for name in stored if stored[name] and name not in settings.passwords]

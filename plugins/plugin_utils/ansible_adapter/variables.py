@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from ansible import context
+from ansible.parsing.vault import VaultSecretsContext
 from ansible.utils.vars import load_extra_vars
 
 
@@ -39,3 +40,9 @@ def get_cli_login_options() -> tuple[str | None, str | None, bool]:
     """Return the values of --user, --private-key and --ask-become-pass."""
     options = context.CLIARGS
     return options.get("remote_user"), options.get("private_key_file"), bool(options.get("become_ask_pass"))
+
+
+def list_vault_passwords() -> list[bytes]:
+    """Return the passwords from all of the run's vault password sources."""
+    current = VaultSecretsContext.current(optional=True)
+    return [secret.bytes for _label, secret in current.secrets] if current else []

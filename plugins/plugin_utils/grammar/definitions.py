@@ -21,7 +21,7 @@ from .matching import FreeFormMapping, Grammar
 
 _NO_OUTER_SPACE = r"(?!\s).*(?<!\s)"
 _WORD = r"[A-Za-z0-9_][A-Za-z0-9_.-]"
-# The name becomes part of a file name in the secrets directory, where a rotation appends these suffixes.
+# The name becomes part of a file name in the secret store, where a rotation appends these suffixes.
 _NAMES_SECRET = r"(?!.*\.(next|previous)\Z)(?!.*/)"
 # Servers read these as hashes, but the collection logs in with the value itself.
 _NO_HASH = r"(?!SCRAM-SHA-256\$|md5[0-9a-f]{32}\Z|#[0-9a-f]{64}\Z)"

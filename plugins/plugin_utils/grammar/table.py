@@ -37,7 +37,7 @@ REPOSITORY = {
 
 _CONFIRMATIONS = (
     "adopt", "demote", "destroy", "drill", "expire", "new_cluster", "no_rollback", "promote", "recover_secrets", "restore", "retire",
-    "revoke", "upgrade",
+    "revoke", "secrets", "upgrade",
 )  # fmt: skip
 _SQL_NAMES = (
     "akka_azure_migrate_database", "akka_azure_migrate_schema", "akka_azure_migrate_snapshot_schema", "akka_export_database",
@@ -47,13 +47,14 @@ _SQL_NAMES = (
 )  # fmt: skip
 _CONTROLLER_PATHS = (
     "akka_azure_migrate_dir", "akka_import_identity", "endpoints_dir", "events_import_identity", "kubernetes_dir",
-    "recovery_kit", "report_file",
+    "report_file", "secrets_export_dir", "secrets_import", "secrets_new_passphrase_file",
 )  # fmt: skip
 
 # Playbook variables, which the playbook's contract validates unless they have their default.
 OPTIONS: dict[str, Syntax] = {
     **{f"confirm_{name}": g.LINE for name in _CONFIRMATIONS},
     **dict.fromkeys(_SQL_NAMES, g.IDENTIFIER),
+    "secrets_export": [g.LINE],
     # These are only opened, and never passed to a shell.
     **dict.fromkeys(_CONTROLLER_PATHS, g.LINE),
     **dict.fromkeys(("remove_node_host", "replace_node_host", "switchover_candidate"), g.LINE),
@@ -108,7 +109,7 @@ OPTIONS: dict[str, Syntax] = {
 
 
 def select_secret_grammar(name: str) -> Grammar:
-    """Return the grammar for a file in the secrets directory. recover_secrets.yml restores only a hash for application users."""
+    """Return the grammar for a file in the secret store. recover_secrets.yml restores only a hash for application users."""
     if name.startswith(("postgresql_user_", "valkey_user_")):
         return g.USER_PASSWORD
     if name.startswith(("pgbackrest_", "offsite_")):

@@ -122,7 +122,8 @@ def build_storage_check_options(cluster: Cluster, host: ClusterHost) -> Section:
     # The host that remove_node.yml is removing may still be the primary.
     leaving = settings.cluster_addresses.get(settings.host_being_removed)
     return {
-        "checks": ["passphrases", "owners"],
+        "checks": ["passphrases", "owners", "secrets"],
+        "store_digest": secrets.build_store_digest_ref(),
         "cluster": settings.cluster_name,
         "addresses": [*cluster.list_data_host_addresses(host), *include_if(leaving, str(leaving))],
         "repositories": [_hide_repository_secrets(entry, secrets.build_optional_secret_ref) for entry in listed],

@@ -168,14 +168,16 @@ class ControllerFacts(NamedTuple):
     """The controller, and the directories on it that a host's settings name.
 
     ca_digests, client_ca_digests: the certificate digests from ca.crt and clients-ca.crt.
-    secrets: the file names in the secrets directory. invalid_secrets: the secrets in it that violate their grammar, with their names.
-    exposed, tracked: the paths in that directory that are accessible to other users or tracked by Git, respectively.
+    ca_days_left: the days until the first of those files has no valid CA, or None if there is none.
+    secrets: the file names in the secret store. invalid_secrets: the secrets in it that violate their grammar, with their names.
+    exposed, tracked: the paths in cluster_secrets_dir that are accessible to other users or tracked by Git, respectively.
     unwritable: the path that prevents writing to monitoring_export_dir, if any.
     """
 
     ansible_core: tuple[int, int] = (0, 0)
     ca_digests: frozenset[str] = frozenset()
     client_ca_digests: frozenset[str] = frozenset()
+    ca_days_left: int | None = None
     secrets: frozenset[str] = frozenset()
     invalid_secrets: Sequence[tuple[str, Violation]] = ()
     exposed: Sequence[str] = ()

@@ -20,6 +20,8 @@ from .facts import HostFacts, InterfaceAddress
 POSTGRESQL_SHARE, VALKEY_SHARE = 0.5, 0.2
 MAX_BALANCERS = 5
 HostVariables = Mapping[str, str | int]
+# Outside the inventory, so that it is not committed or copied together with the encrypted secrets.
+PASSPHRASE_FILE = "~/.ansible/holdfast/{}.passphrase"
 CONFIG = """\
 [defaults]
 inventory = inventory.yml
@@ -27,6 +29,7 @@ forks = 20
 interpreter_python = /usr/bin/python3
 stdout_callback = holdfast.persistence.readable
 callback_result_format = yaml
+vault_password_file = {passphrase}
 {key}
 [inventory]
 # The playbooks also name groups that this inventory does not need.
@@ -186,6 +189,7 @@ def render_files(plan: InventoryPlan, login: Login) -> dict[str, str]:
         backup=f"        {plan.backup}:" if plan.backup in plan.members else render_host(plan.backup),
     )
     config = CONFIG.format(
+        passphrase=PASSPHRASE_FILE.format(plan.name),
         key=f"private_key_file = {login.key_file}\n" if login.key_file else "",
         password="\n[privilege_escalation]\nbecome_ask_pass = True\n" if login.asks_sudo_password else "",
     )
@@ -197,5 +201,7 @@ def summarize(plan: InventoryPlan) -> str:
     failover = "with" if len(plan.members) >= FAILOVER_HOSTS else "without"
     return (
         f"inventory.yml describes the cluster {plan.name} on {format_count(len(plan.members), 'host')}, {failover} automatic failover."
-        f" Backups are stored on {plan.backup}. Review the file, then run: ansible-playbook holdfast.persistence.site"
+        f" Backups are stored on {plan.backup}. Keep a copy of {PASSPHRASE_FILE.format(plan.name)} in a password manager,"
+        " because the cluster's secrets and backups cannot be read without it. Review the inventory,"
+        " then run: ansible-playbook holdfast.persistence.site"
     )

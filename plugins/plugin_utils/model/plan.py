@@ -6,6 +6,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from ...module_utils.errors import AggregateError
+from ...module_utils.host.files import secret_store
 from ..applications.entries import LISTS, SOURCES
 from . import (
     backup,
@@ -100,27 +101,24 @@ def _collect_role_variables(host: ClusterHost, role: str) -> Section:
 def _build_applications_section(host: ClusterHost, recorded: Sequence[str]) -> Section:
     """Return the application users and certificates to record, and the leftovers of removed applications."""
     settings = host.settings
-    directory, added = settings.cluster_secrets_dir, settings.declared_objects.added
+    added = settings.declared_objects.added
     retired = [line for line in recorded if line not in settings.declared_objects.names]
-    passwords = ("", ".next", ".previous")
-    places: dict[str, list[tuple[str, tuple[str, ...]]]] = {
-        "patroni_users": [(f"{directory}/postgresql_user_", passwords)],
-        "valkey_users": [(f"{directory}/valkey_user_", passwords)],
-        "tls_clients": [
-            (f"{settings.tls_dir}/clients/", (".key", ".crt", ".der", ".p12", ".p12.password")),
-            (f"{directory}/endpoints/", ("",)),
-        ],
+    passwords = ("{}", "{}.next", "{}.previous")
+    templates = {
+        "patroni_users": [f"postgresql_user_{name}" for name in passwords],
+        "valkey_users": [*(f"valkey_user_{name}" for name in passwords), f"{secrets.SUPPLIED}/valkey_user_{{}}"],
+        "tls_clients": [f"tls/clients/{{}}{suffix}" for suffix in (".key", ".crt", ".der", ".p12", ".p12.password")],
     }
     pairs = [line.split(" ", 1) for line in retired]
     return {
-        "record": f"{directory}/applications",
         "unrecorded": [line for line in added if line not in recorded],
         # An entry that the inventory now lists itself no longer belongs to an application.
         "obsolete": [line for line in recorded if line not in added],
         "retired": retired,
         "retired_users": [name for kind, name in pairs if kind == "patroni_users"],
+        "retired_secrets": [template.format(name) for kind, name in pairs for template in templates[kind]],
         "retired_files": [
-            prefix + name + suffix for kind, name in pairs for prefix, suffixes in places[kind] for suffix in suffixes
+            f"{settings.cluster_secrets_dir}/endpoints/{name}" for kind, name in pairs if kind == "tls_clients"
         ],
     }
 
@@ -132,6 +130,8 @@ def _build_secrets_section(host: ClusterHost) -> Section:
         host.has_valkey_replication and host.is_in_group("valkey"), "valkey_sentinel", "valkey_sentinel_check"
     )
     return {
+        "host_paths": [secret_store.get_path(host.settings.cluster_name)],
+        "supplied": secrets.build_supplied_refs(host.settings),
         "names": secrets.build_secret_names_ref(),
         "kept": {name: secrets.build_password_ref(name) for group, name in kept.items() if host.is_in_group(group)}
         | {name: secrets.build_generated_secret_ref(name) for name in sentinel},

@@ -145,7 +145,7 @@ class CommonSettings:
     cluster_name = RoleVariable[str](g.CLUSTER, is_cluster_wide=True)
     cluster_pgbouncer_user = RoleVariable[str]()
     cluster_postgresql_version = RoleVariable[Scalar](allow_empty(g.NUMBER), is_cluster_wide=True)
-    cluster_secrets_dir = RoleVariable[str](g.LINE)
+    cluster_secrets_dir = RoleVariable[str](g.LINE, is_cluster_wide=True)
     cluster_tls_dir = RoleVariable[str](g.PATH)
     cluster_vip = RoleVariable[str](allow_empty(g.ADDRESS), is_cluster_wide=True)
     cluster_vip_interface = RoleVariable[str](allow_empty(g.INTERFACE))

@@ -188,7 +188,7 @@ def build_plan_section(cluster: Cluster, host: ClusterHost) -> Section:
         ],
         "acl": acl,
         "other_admin_passwords": _build_old_and_new_password_refs("admin", "valkey_admin"),
-        "secrets": [*(f"valkey_{name}" for name in own), *secrets.list_generated_secrets(passwords)],
+        "secrets": [*(f"valkey_{name}" for name in own), *(f"valkey_user_{name}" for name in passwords)],
         "yield_command": YIELD,
         "yield_program": define_helper(
             host, "valkey-yield", files=[drop_in], user="valkey", settings={"nodes": sorted(format_endpoints(staying))}

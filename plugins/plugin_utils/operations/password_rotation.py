@@ -11,7 +11,7 @@ from .shared_steps import apply_roles
 
 
 def change_secret_files(name: str, hosts: Sequence[str], engine: str, phase: str) -> Step:
-    """Return the step that runs a phase (begin, switch or finish) in the secrets directory, with the first host's plan."""
+    """Return the step that runs a phase (begin, switch or finish) in the secret store, with the first host's plan."""
     return Step(name, hosts[:1], lambda _host: [Task("_password_rotation", {"engine": engine, "step": phase})])
 
 

@@ -21,17 +21,14 @@ class ValidationPolicy:
     written_prefixes selects the role variables that the playbook writes to files or servers without a preflight. The others are not
     checked, because playbooks such as switchover.yml must work in an emergency whatever the inventory contains.
     resolves_later is true if a preflight must see the inventory first, or if the playbook gathers facts before it needs the model.
-    identity_checks lists checks of _verify_cluster_identity, and option_checks adds one if a Boolean option is true.
+    identity_checks lists checks of _verify_cluster_identity.
+    secret_store is `controller` if no host is contacted, and `rebuild` if copies whose passphrase is lost are ignored.
     """
 
     written_prefixes: Sequence[str] = ()
     resolves_later: bool = False
     identity_checks: Sequence[str] = ("same_peers",)
-    option_checks: Mapping[str, str] = field(default_factory=dict)
-
-    def list_identity_checks(self, options: Mapping[str, Any]) -> list[str]:
-        """Return the identity checks for the values of the playbook's options."""
-        return [*self.identity_checks, *(check for option, check in self.option_checks.items() if options[option])]
+    secret_store: str = "hosts"
 
 
 @dataclass(frozen=True)

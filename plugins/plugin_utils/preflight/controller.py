@@ -13,6 +13,9 @@ from .rule import Problem, probed_host_rule, rule
 # The oldest and the newest ansible-core release that the test suite runs.
 OLDEST_ANSIBLE_CORE = (2, 19)
 NEWEST_ANSIBLE_CORE = (2, 22)
+# How long a cluster must keep running after its last playbook (docs/unattended.md).
+UNATTENDED_DAYS = 5 * 366
+REMEDY = "After an upgrade from 0.3, run site.yml where the secrets directory is. Otherwise, see docs/runbooks/secrets-directory.md."
 
 # Service secrets. Most are always generated, but a secret is in use only if all of its groups have members.
 SECRETS = {
@@ -58,13 +61,13 @@ def check_ca_matches_hosts(host: ClusterHost, facts: HostFacts) -> Iterator[Prob
     """Reject a controller that does not have the CA that issued the hosts' certificates."""
     if not facts.ca_digests or facts.ca_digests & host.controller.ca_digests:
         return
-    directory = host.settings.tls_dir
+    directory = host.settings.tls_dir if host.settings.tls_provider == "own" else "the secret store"
     content = "contains a different CA" if host.controller.ca_digests else "contains no CA"
     yield Problem(
         subject="tls_dir",
-        found=f"the host already has certificates, but {directory} on this controller {content}",
+        found=f"the host already has certificates, but {directory} {content}",
         allowed="the CA used to deploy this cluster, because a different CA would break TLS connections between the hosts",
-        remedy=f"Copy {host.settings.cluster_secrets_dir} from the original controller, or restore it from a backup.",
+        remedy=REMEDY,
     )
 
 
@@ -78,22 +81,42 @@ def check_ca_creation_is_safe(cluster: Cluster) -> Iterator[Problem]:
             subject="tls_dir",
             found=f"no CA in {seen[0].settings.tls_dir}, and some hosts were not inspected: {', '.join(unseen)}",
             allowed="a run that checks every host for an existing CA before creating a new one",
-            remedy="Restore the cluster's secrets directory, or run the playbook without --limit.",
+            remedy="Run the playbook without --limit.",
         )
+
+
+@rule("ca_expiry")
+def check_ca_outlasts_neglect(cluster: Cluster) -> Iterator[Problem]:
+    """Warn while there is time to distribute a new CA. An operator who sets tls_days has chosen to renew certificates regularly."""
+    for host, _facts in list(cluster.list_probed_hosts())[:1]:
+        days, settings = host.controller.ca_days_left, host.settings
+        if (
+            days is not None
+            and days < UNATTENDED_DAYS
+            and settings.tls_provider == "internal"
+            and not settings.tls_days
+        ):
+            yield Problem(
+                subject="tls_ca_days",
+                found=f"a CA that expires in {format_count(days, 'day')}, together with all of its certificates",
+                allowed="five years or more, so that the cluster keeps running without playbooks",
+                remedy="Replace the CAs with rotate_certificates.yml; see docs/rotate_certificates.md.",
+                warning=True,
+            )
 
 
 @rule("missing_secret")
 def check_missing_secrets(cluster: Cluster) -> Iterator[Problem]:
-    """Reject a secrets directory that is missing a secret in use. A regenerated secret would not match the cluster."""
+    """Reject a secret store that is missing a secret in use. A regenerated secret would not match the cluster."""
     for host, facts in cluster.list_probed_hosts():
         for name in sorted(facts.secrets - host.controller.secrets):
-            if host.controller.secrets and is_secret_in_use(name, host, cluster):
+            if (host.controller.secrets or host.controller.ca_digests) and is_secret_in_use(name, host, cluster):
                 yield Problem(
                     hosts=(host.name,),
                     subject="cluster_secrets_dir",
-                    found=f"the secret {name} is in use but missing from {host.settings.cluster_secrets_dir}",
+                    found=f"the secret {name} is in use but missing from the secret store",
                     allowed="a file for each secret in use",
-                    remedy="Copy the file from the controller that deployed the cluster, or restore it from a backup.",
+                    remedy=REMEDY,
                 )
 
 

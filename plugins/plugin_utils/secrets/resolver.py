@@ -11,10 +11,14 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
+from ansible.utils.display import Display
+
 from ...module_utils.errors import OperationError
-from ...module_utils.host.files.content import create_file, fsync_path
+from ...module_utils.host.files.content import create_directories, create_file, fsync_path
 from ..model.secrets import KEY
 from ..model.variables import Variables
+from . import store
+from .rotation import plan_supplied_passwords
 
 ALPHABET = string.ascii_letters + string.digits
 LENGTH = 32
@@ -28,33 +32,57 @@ def read_or_create_secret(
     """Return a secret, which is generated with the given number of characters if its file does not exist.
 
     Raises ValueError if the name is not a plain file name, if the file is empty, or if it is missing and may not be created.
+    Raises OperationError if the secret store cannot be opened or saved.
     """
     if name != os.path.basename(name) or name.startswith(".") or not name:
         raise ValueError(
             f"Invalid secret name {name!r}. Use a file name that does not contain a slash or start with a dot."
         )
-    path = os.path.join(directory, name)
-    if not os.path.exists(path):
+    located = store.locate(directory)
+    path = str(located / name)
+    with store.lock_store():
+        exists = os.path.exists(path)
+    if not exists:
         if not may_create:
             raise ValueError(
-                f"The file {path} is missing. Secrets are generated only by site.yml. "
-                "Copy the secrets directory from the original controller, or run site.yml if this is a new cluster."
+                f"The secret {name} is missing from {directory} and from the secret store. Secrets are generated only by site.yml. "
+                "Run it if this is a new cluster or user. Otherwise, see docs/runbooks/secrets-directory.md."
             )
         if check_mode:
             return (PLACEHOLDER * length)[:length]
-        create_secrets_directory(directory)
-        _write_file_if_absent(path, "".join(secrets.choice(ALPHABET) for _position in range(length)))
+        with store.change_secrets(located):
+            store.create_secrets_directory(str(located))
+            _write_file_if_absent(path, _generate_secret(length))
     value = Path(path).read_text(encoding="utf-8").strip()
     if not value:
         raise ValueError(f"The file {path} is empty. Write the secret to it, or delete it to generate a new one.")
     return value
 
 
-def create_secrets_directory(directory: str) -> None:
-    """Create a private secrets directory that Git ignores."""
-    os.makedirs(directory, mode=0o700, exist_ok=True)
-    if not os.path.exists(os.path.join(directory, ".gitignore")):
-        _write_file_if_absent(os.path.join(directory, ".gitignore"), "*")
+def create_passphrase_file(path: str) -> None:
+    """Write a new passphrase for the secret store to a private file, unless that exists. Raises OSError."""
+    create_directories(os.path.dirname(os.path.abspath(path)), 0o700)
+    _write_file_if_absent(os.path.abspath(path), _generate_secret(LENGTH))
+
+
+def record_supplied_passwords(directory: Path, passwords: Mapping[str, object]) -> list[str]:
+    """Remember the passwords that the inventory sets, and keep the old value of a changed one as after a rotation's switch.
+
+    Returns the changed names. Call this within store.change_secrets. Raises OSError.
+    """
+    files = {name: content.decode(errors="surrogateescape") for name, content in store.read_files(directory).items()}
+    changes = plan_supplied_passwords({name: str(value) for name, value in passwords.items()}, files)
+    store.write_files(directory, {name: text.encode(errors="surrogateescape") for name, text in changes.items()})
+    if changed := [name for name in passwords if f"{name}.previous" in changes]:
+        Display().warning(
+            f"The inventory has new values for {', '.join(changed)}. Valkey accepts old passwords until you run rotate_passwords.yml"
+            " with rotate_passwords_finish=true."
+        )
+    return changed
+
+
+def _generate_secret(length: int) -> str:
+    return "".join(secrets.choice(ALPHABET) for _position in range(length))
 
 
 def get_secret_creation_options(task_vars: Mapping[str, Any]) -> dict[str, bool]:
@@ -82,8 +110,8 @@ class SecretResolver:
         return Variables(self._loader, self._task_vars)
 
     @property
-    def _secrets_dir(self) -> Path:
-        return Path(str(self._host_variables["cluster_secrets_dir"])).expanduser()
+    def _secrets_dir(self) -> str:
+        return str(self._host_variables["cluster_secrets_dir"])
 
     def resolve_refs(self, value: Any) -> Any:
         """Return a copy of a part of a plan with every reference replaced. Raises OperationError."""
@@ -112,16 +140,22 @@ class SecretResolver:
 
     def _resolve_generated_ref(self, reference: Mapping[str, Any]) -> str:
         return read_or_create_secret(
-            str(self._secrets_dir), reference["name"], **get_secret_creation_options(self._task_vars)
+            self._secrets_dir, reference["name"], **get_secret_creation_options(self._task_vars)
         )
 
     def _resolve_existing_files_ref(self, reference: Mapping[str, Any]) -> list[str]:
-        paths = (self._secrets_dir / name for name in reference["names"])
-        return [path.read_text(encoding="utf-8").strip() for path in paths if path.is_file()]
+        paths = (store.locate(self._secrets_dir) / name for name in reference["names"])
+        # NAME.previous has one line for each change of a password in the inventory.
+        return [
+            line for path in paths if path.is_file() for line in path.read_text(encoding="utf-8").strip().split("\n")
+        ]
 
     def _resolve_if_exists_ref(self, reference: Mapping[str, Any]) -> Any:
         return self.resolve_refs(reference["then" if self._resolve_existing_files_ref(reference) else "otherwise"])
 
     def _resolve_secret_names_ref(self, _reference: Mapping[str, Any]) -> list[str]:
-        files = (path for path in self._secrets_dir.glob("[!.]*") if path.is_file())
+        files = (path for path in store.locate(self._secrets_dir).glob("[!.]*") if path.is_file())
         return sorted(path.name for path in files if path.suffix not in (".next", ".previous"))
+
+    def _resolve_store_digest_ref(self, _reference: Mapping[str, Any]) -> str:
+        return store.read_digest()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""The changes that a password rotation makes to the secrets directory. No I/O.
+"""The changes that a password rotation makes to the secret store. No I/O.
 
 NAME is the current password, NAME.next the new one, and NAME.previous the old one. The servers accept all that exist, so a rotation can
 be interrupted between any two changes.
@@ -15,6 +15,7 @@ from ...module_utils.errors import OperationError
 from ..grammar.definitions import USER_PASSWORD
 from ..grammar.matching import find_violations
 from ..grammar.table import select_secret_grammar
+from ..model.secrets import SUPPLIED
 from ..model.settings import SYNTAX
 from ..preflight.variables import find_secret_weakness
 
@@ -45,9 +46,11 @@ def plan_secret_file_changes(
                 f"Nothing was changed. The new passwords for {', '.join(new)} are not active yet",
                 "Run the playbook without rotate_passwords_finish first, then update your applications with the new passwords.",
             )
-        return [
-            SecretFileChange("delete", f"{name}.previous") for name in old
-        ], "" if old else "No rotation is in progress."
+        # Users may have been removed from the inventory in the meantime.
+        prefix = "valkey_user_" if "valkey_admin" in names else "postgresql_user_"
+        left = (name for name in files if name.startswith(prefix) and name.endswith((".next", ".previous")))
+        deleted = dict.fromkeys([*(f"{name}.previous" for name in old), *sorted(left)])
+        return [SecretFileChange("delete", name) for name in deleted], "" if deleted else "No rotation is in progress."
     # A secret without a file comes from the inventory. An existing NAME.next stays, because servers may accept it already.
     missing = [name for name in names if name in selected and name in files and name not in (*new, *old)]
     if old and missing and not new:
@@ -62,6 +65,27 @@ def plan_secret_file_changes(
             " generated. Finish this rotation with rotate_passwords_finish=true before starting a new one."
         )
     return [SecretFileChange("generate", f"{name}.next") for name in missing], ""
+
+
+def plan_supplied_passwords(passwords: Mapping[str, str], files: Mapping[str, str]) -> dict[str, str]:
+    """Return the files to write for the passwords that the inventory sets, by secret name. files has the contents of the store."""
+    changes = {}
+    for name, password in passwords.items():
+        generated = files.get(name, "").strip()
+        old = files.get(f"{SUPPLIED}/{name}", "").strip() or generated
+        if password == old:
+            continue
+        # An inventory can also look up the generated secret, which is rotated like any other.
+        changes[f"{SUPPLIED}/{name}"] = "" if password == generated else f"{password}\n"
+        if old:
+            changes[f"{name}.previous"] = f"{files.get(f'{name}.previous', '')}{old}\n"
+    return changes
+
+
+def require_strong_passwords(passwords: Mapping[str, object]) -> None:
+    """Raise OperationError if list_weak_passwords finds any."""
+    if weak := list_weak_passwords(passwords):
+        raise OperationError("; ".join(weak), "Use a stronger password, or delete the file to have one generated")
 
 
 def list_weak_passwords(passwords: Mapping[str, object]) -> list[str]:

@@ -257,10 +257,11 @@ def has_matching_key(certificate: x509.Certificate, key) -> bool:
     return bool(certificate.public_key() == key.public_key())
 
 
-def encode_key_pem(key, passphrase: bytes | None = None) -> bytes:
-    """Return the key as PKCS #8 PEM, encrypted if there is a passphrase."""
-    protection = serialization.BestAvailableEncryption(passphrase) if passphrase else serialization.NoEncryption()
-    return key.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, protection)
+def encode_key_pem(key) -> bytes:
+    """Return the key as unencrypted PKCS #8 PEM."""
+    return key.private_bytes(
+        serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
+    )
 
 
 def encode_key_der(key) -> bytes:

@@ -11,8 +11,7 @@ import datetime
 import os
 from collections.abc import Mapping
 
-from . import passphrase
-from .certificates import CertificateAuthority, encode_certificates_pem, generate_private_key
+from .certificates import CertificateAuthority, encode_certificates_pem, encode_key_pem, generate_private_key
 from .rotation_steps import STATE_FILE, RotationState
 from .store import (
     CLIENT_CA,
@@ -63,7 +62,7 @@ def _start_ca_rotation(directory: str, name: str, old: CertificateAuthority, opt
         return []
     found = read_file_if_exists(path + ".key.next")
     key = generate_private_key() if found is None else load_ca_key(path + ".key.next", found)
-    write_file_atomically(path + ".key.next", passphrase.serialize_ca_key(key))
+    write_file_atomically(path + ".key.next", encode_key_pem(key))
     write_file_atomically(path + ".crt.previous", encode_certificates_pem(old.certificates))
     write_file_atomically(os.path.join(directory, STATE_FILE), RotationState("begin", EPOCH, False).to_json().encode())
     certificate = create_next_ca_certificate(name, key, options)

@@ -14,11 +14,11 @@ from collections.abc import Iterable
 
 from ...module_utils.errors import OperationError
 from ...module_utils.host.files.content import fsync_path
-from . import passphrase
 from .certificates import (
     CertificateAuthority,
     DesiredCertificate,
     encode_certificates_pem,
+    encode_key_pem,
     encode_leaf_pem,
     generate_private_key,
     has_matching_key,
@@ -109,9 +109,7 @@ class CertificateRotation:
         found = read_file_if_exists(path)
         key = generate_private_key() if found is None else load_ca_key(path, found)
         if found is None:
-            self._write_file(
-                f"generate a new CA key for {CA_AUDIENCES[name]}", name + ".key.next", passphrase.serialize_ca_key(key)
-            )
+            self._write_file(f"generate a new CA key for {CA_AUDIENCES[name]}", name + ".key.next", encode_key_pem(key))
         if any(has_matching_key(certificate, key) for certificate in ca.certificates):
             return
         new_certificate = create_next_ca_certificate(name, key, self._options)
@@ -127,7 +125,7 @@ class CertificateRotation:
                 name + ".crt.previous",
                 encode_certificates_pem([ca.signing_certificate]),
             )
-            self._write_file("save the old CA key", name + ".key.previous", passphrase.serialize_ca_key(ca.key))
+            self._write_file("save the old CA key", name + ".key.previous", encode_key_pem(ca.key))
         self._actions.append(f"switch to the new CA for {CA_AUDIENCES[name]}")
         if not self._check_mode:
             os.replace(self._get_file_path(name + ".key.next"), self._get_file_path(name + ".key"))
@@ -192,6 +190,6 @@ def issue_probe_certificates(
             certificate_path, key_path = (os.path.join(directory, name + suffix) for suffix in suffixes)
             certificate, key = read_file_if_exists(certificate_path), read_file_if_exists(key_path)
             if certificate is not None and key is not None:
-                ca = parse_ca(certificate, passphrase.decrypt_ca_key(key_path, key))
+                ca = parse_ca(certificate, key)
                 pems[prefix + kind] = encode_leaf_pem(issue_certificate(desired, ca, now, PROBE_DAYS)).decode()
         return pems

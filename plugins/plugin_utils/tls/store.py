@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Manage the TLS directory on the controller: read certificates, issue missing ones, and write files atomically.
+"""Manage the TLS directory of the secret store: read certificates, issue missing ones, and write files atomically.
 
 The internal CA (ca.key, ca.crt) issues hosts/<host>/<service>.pem. The client CA (clients-ca.key, clients-ca.crt) issues
 clients/<name>.key and clients/<name>.crt, plus any driver-specific formats. See rotation.py for the files added during a rotation.
@@ -19,7 +19,7 @@ from dataclasses import dataclass, field
 from ...module_utils.errors import AggregateError, OperationError
 from ...module_utils.host.files.content import create_directories, fsync_path
 from ..outdated import SINGLE_CA_STEP, OldReleaseError, has_client_ca
-from . import passphrase, revocation
+from . import revocation
 from .certificates import (
     CertificateAuthority,
     DesiredCertificate,
@@ -47,13 +47,16 @@ INTERNAL_CA = "ca"
 CLIENT_CA = "clients-ca"
 CA_COMMON_NAMES = {INTERNAL_CA: "persistence CA", CLIENT_CA: "clients CA"}
 CA_KEY_FILES = tuple(f"{name}.key{end}" for name in CA_COMMON_NAMES for end in ("", ".next", ".previous"))
+# Longer than any CA is valid. No certificate outlives its CA.
+UNLIMITED_DAYS = 365_000
 
 
 @dataclass(frozen=True)
 class IssuanceOptions:
     """Settings for issuing certificates. Durations are in days, and now is a timezone-aware UTC time.
 
-    client_days: the client certificate lifetime, or 0 to use `days`. keys_dir: the CA key directory, if separate.
+    days: the lifetime of a certificate, or 0 for that of its CA. client_days: the same for clients, or 0 to use `days`.
+    keys_dir, leaves_dir: the directories of the CA keys and of the issued certificates, if separate.
     """
 
     organization: str
@@ -64,6 +67,7 @@ class IssuanceOptions:
     client_days: int = 0
     revoked_serials: frozenset[int] = frozenset()
     keys_dir: str = ""
+    leaves_dir: str = ""
 
 
 @dataclass
@@ -71,14 +75,13 @@ class HostCertificates:
     """The certificates for a host. A PEM is None if issuing was skipped in check mode.
 
     Members trust internal_ca_pem. Client-facing servers trust combined_ca_pem, which also has the client CA.
-    encrypted_key_files lists the CA keys that this run has encrypted. crl_pem is empty unless a certificate is revoked.
+    crl_pem is empty unless a certificate is revoked.
     """
 
     internal_ca_pem: str | None = None
     combined_ca_pem: str | None = None
     pems: dict[str, str | None] = field(default_factory=dict)
     issue_reasons: dict[str, str] = field(default_factory=dict)
-    encrypted_key_files: list[str] = field(default_factory=list)
     crl_pem: str = ""
 
 
@@ -110,10 +113,11 @@ class CertificateStore:
         with lock_directory(self._directory, self._check_mode):
             self._rotation = read_rotation_state(self._directory)
             members, others = self._ensure_cas(outcome)
-            outcome.encrypted_key_files = encrypt_ca_keys(self._directory, self._check_mode)
             if self._options.revoked_serials and members is not None:
                 self._ensure_crls(CertificateAuthority(merge_trusted_certificates(members, others or members)), outcome)
-            leaves = LeafCertificateFiles(self._directory, self._options, self._rotation, self._check_mode)
+            leaves = LeafCertificateFiles(
+                self._options.leaves_dir or self._directory, self._options, self._rotation, self._check_mode
+            )
             for service, desired in services.items():
                 outcome.pems[service] = leaves.ensure_host_certificate(host, service, desired, members, outcome)
             for name, desired in clients.items():
@@ -148,16 +152,14 @@ class CertificateStore:
                 return None
             # Reuse the key if a previous run was interrupted between writing the two files.
             private = generate_private_key() if key is None else load_ca_key(key_path, key)
-            key = passphrase.serialize_ca_key(private)
+            key = encode_key_pem(private)
             write_file_atomically(key_path, key)
             created = create_ca_certificate(
                 self._options.organization, private, self._options.now, self._options.ca_days, CA_COMMON_NAMES[name]
             )
             certificate = encode_certificates_pem([created])
             write_file_atomically(path, certificate)
-        # A run that issues nothing needs no passphrase. During a rotation, however, the key is needed to identify the signing CA.
-        is_locked = passphrase.is_key_encrypted(key) and not passphrase.read_ca_passphrase() and not self._rotation.step
-        ca = load_ca(path, certificate, None if is_locked else key)
+        ca = load_ca(path, certificate, key)
         if not self._rotation.is_ca_rotation:
             require_unexpired_ca(path, ca, self._options)
         return ca
@@ -195,7 +197,7 @@ class LeafCertificateFiles:
         """Return a service's PEM, after issuing it if necessary. Return None if check mode has skipped that."""
         path = os.path.join(self.directory, "hosts", host, service + ".pem")
         found = read_file_if_exists(path)
-        reason = self._find_reissue_reason(found, desired, ca)
+        reason = self._find_reissue_reason(found, desired, ca, self.options.days)
         if not reason and found is not None:
             return found.decode()
         outcome.issue_reasons[service] = reason
@@ -212,7 +214,8 @@ class LeafCertificateFiles:
         base = os.path.join(self.directory, "clients", name)
         key, certificate = read_file_if_exists(base + ".key"), read_file_if_exists(base + ".crt")
         found = None if key is None or certificate is None else key + certificate
-        reason = self._find_reissue_reason(found, desired, ca)
+        days = self.options.client_days or self.options.days
+        reason = self._find_reissue_reason(found, desired, ca, days)
         # A recovered directory (recovery.py) has no signing key until the switch step.
         recovered = ca is not None and ca.key is None and self.rotation.step == "begin"
         if not reason or recovered:
@@ -221,7 +224,7 @@ class LeafCertificateFiles:
         if self.check_mode or ca is None:
             return
         # An interruption between the two writes leaves a mismatched pair, which the next run reissues.
-        leaf = self._issue_certificate(base + ".crt", desired, ca, self.options.client_days or self.options.days)
+        leaf = self._issue_certificate(base + ".crt", desired, ca, days)
         write_files_atomically(
             {base + ".key": encode_key_pem(leaf.key), base + ".crt": encode_certificates_pem([leaf.certificate])}
         )
@@ -230,14 +233,13 @@ class LeafCertificateFiles:
         self, path: str, desired: DesiredCertificate, ca: CertificateAuthority, days: int
     ) -> LeafCertificate:
         try:
-            return issue_certificate(desired, ca, self.options.now, days)
+            return issue_certificate(desired, ca, self.options.now, days or UNLIMITED_DAYS)
         except OperationError as error:
-            place = f"Restore it to {self.directory} for this run, set tls_keys_dir to the directory that contains it"
-            remedy = f"{place}, or set {passphrase.VARIABLE} if it is encrypted"
+            remedy = "Import it with secrets.yml, or set tls_keys_dir to the directory that contains it"
             raise OperationError(f"{path} must be issued, but {error}. {remedy}.") from error
 
     def _find_reissue_reason(
-        self, found: bytes | None, desired: DesiredCertificate, ca: CertificateAuthority | None
+        self, found: bytes | None, desired: DesiredCertificate, ca: CertificateAuthority | None, days: int
     ) -> str:
         if found is None:
             return "is missing"
@@ -249,7 +251,9 @@ class LeafCertificateFiles:
             return str(error)
         if leaf.certificate.serial_number in self.options.revoked_serials:
             return "is revoked"
-        renew_before, since = datetime.timedelta(days=self.options.renew_days), self.rotation.start_time
+        # Without a lifetime, any certificate that expires before its CA is due. That needs the CA's key.
+        renew_days = self.options.renew_days if days or ca.key is None else UNLIMITED_DAYS
+        renew_before, since = datetime.timedelta(days=renew_days), self.rotation.start_time
         return find_reissue_reason(leaf, desired, ca, self.options.now, renew_before, since=since)
 
 
@@ -275,19 +279,6 @@ def create_next_ca_certificate(name: str, key, options: IssuanceOptions):
     """Return the certificate of a CA that replaces another. The time in its subject distinguishes the two."""
     kind = f"{CA_COMMON_NAMES[name]} {options.now:%Y-%m-%d %H:%M:%S}"
     return create_ca_certificate(options.organization, key, options.now, options.ca_days, kind)
-
-
-def encrypt_ca_keys(directory: str, check_mode: bool) -> list[str]:
-    """Encrypt CA keys created before the passphrase was set, and return their file names. Raises OperationError."""
-    done = []
-    for name in CA_KEY_FILES if passphrase.read_ca_passphrase() else ():
-        path = os.path.join(directory, name)
-        found = read_file_if_exists(path)
-        if found is not None and not passphrase.is_key_encrypted(found):
-            done.append(name)
-            if not check_mode:
-                write_file_atomically(path, passphrase.serialize_ca_key(load_ca_key(path, found)))
-    return done
 
 
 def read_ca_keys(directory: str) -> list:
@@ -318,7 +309,7 @@ def require_matching_cas(directory: str, keys: str) -> None:
         )
     if here != there:
         raise OperationError(
-            f"The CAs in {directory} do not match those in tls_keys_dir. Copy {keys}/*ca.crt to {directory}."
+            "The cluster's CAs do not match those in tls_keys_dir. Import the other site's store with secrets.yml."
         )
 
 
@@ -387,7 +378,6 @@ def read_external_certificate(
 
 def load_ca(path: str, certificate: bytes, key: bytes | None) -> CertificateAuthority:
     """Parse the CA whose certificates were read from path. Raises OperationError."""
-    key = key and passphrase.decrypt_ca_key(path.removesuffix(".crt") + ".key", key)
     try:
         return parse_ca(certificate, key)
     except OperationError as error:
@@ -396,7 +386,6 @@ def load_ca(path: str, certificate: bytes, key: bytes | None) -> CertificateAuth
 
 def load_ca_key(path: str, pem: bytes):
     """Return a CA's private key. Raises OperationError."""
-    pem = passphrase.decrypt_ca_key(path, pem)
     try:
         return parse_private_key(pem)
     except OperationError as error:
@@ -406,7 +395,7 @@ def load_ca_key(path: str, pem: bytes):
 def validate_certificate_lifetimes(options: IssuanceOptions) -> None:
     """Raise OperationError if a new certificate would immediately be due for renewal."""
     for variable, days in (("tls_days", options.days), ("tls_client_days", options.client_days or options.days)):
-        if options.renew_days >= days:
+        if days and options.renew_days >= days:
             raise OperationError(
                 f"tls_renew_days is {options.renew_days} and {variable} is {days}, so every run would reissue "
                 "all certificates. Set a lifetime longer than tls_renew_days."

@@ -157,77 +157,77 @@ argument_specs:
         type: int
         default: 9094
       cluster_secrets_dir:
-        description: Directory on the controller for generated secrets and the internal CA. Its permissions are set to 0700.
+        description: Directory on the controller for a copy of the encrypted secret store, and for exports. Unencrypted secrets in it are moved into the store.
         type: path
         default: "{{ inventory_dir }}/.secrets"
       cluster_etcd_root_password:
-        description: Password for the etcd root user. Defaults to a password that is generated once and stored in O(cluster_secrets_dir).
+        description: Password for the etcd root user. Defaults to a password that is generated once and kept in the secret store.
         type: str
         no_log: true
       cluster_etcd_patroni_password:
-        description: Password for Patroni's etcd user. Defaults to a password that is generated once and stored in O(cluster_secrets_dir).
+        description: Password for Patroni's etcd user. Defaults to a password that is generated once and kept in the secret store.
         type: str
         no_log: true
       cluster_patroni_password:
         description:
           - Password required for Patroni REST API requests that modify the cluster.
-          - Defaults to a password that is generated once and stored in O(cluster_secrets_dir).
+          - Defaults to a password that is generated once and kept in the secret store.
         type: str
         no_log: true
       cluster_postgresql_superuser_password:
-        description: Password for the PostgreSQL superuser C(postgres). Defaults to a password that is generated once and stored in O(cluster_secrets_dir).
+        description: Password for the PostgreSQL superuser C(postgres). Defaults to a password that is generated once and kept in the secret store.
         type: str
         no_log: true
       cluster_postgresql_replication_password:
-        description: Password for the PostgreSQL user C(replicator). Defaults to a password that is generated once and stored in O(cluster_secrets_dir).
+        description: Password for the PostgreSQL user C(replicator). Defaults to a password that is generated once and kept in the secret store.
         type: str
         no_log: true
       cluster_postgresql_rewind_password:
-        description: Password for the PostgreSQL user C(rewinder). Defaults to a password that is generated once and stored in O(cluster_secrets_dir).
+        description: Password for the PostgreSQL user C(rewinder). Defaults to a password that is generated once and kept in the secret store.
         type: str
         no_log: true
       cluster_postgresql_dump_password:
         description:
           - Password for the PostgreSQL user C(dumper), which has read access to all data for backups.
-          - Defaults to a password that is generated once and stored in O(cluster_secrets_dir).
+          - Defaults to a password that is generated once and kept in the secret store.
         type: str
         no_log: true
       cluster_pgbouncer_password:
         description:
           - Password for the PostgreSQL user C(pgbouncer), which runs the authentication query.
-          - Defaults to a password that is generated once and stored in O(cluster_secrets_dir).
+          - Defaults to a password that is generated once and kept in the secret store.
         type: str
         no_log: true
       cluster_pgbouncer_console_password:
         description:
           - Password for C(pgbouncer_console), the PgBouncer user that pauses and reconnects the pools. This user does not exist in PostgreSQL.
-          - Defaults to a password that is generated once and stored in O(cluster_secrets_dir).
+          - Defaults to a password that is generated once and kept in the secret store.
         type: str
         no_log: true
       cluster_valkey_admin_password:
-        description: Password for the Valkey user C(admin). Defaults to a password that is generated once and stored in O(cluster_secrets_dir).
+        description: Password for the Valkey user C(admin). Defaults to a password that is generated once and kept in the secret store.
         type: str
         no_log: true
       cluster_valkey_replication_password:
-        description: Password for the Valkey user C(replication). Defaults to a password that is generated once and stored in O(cluster_secrets_dir).
+        description: Password for the Valkey user C(replication). Defaults to a password that is generated once and kept in the secret store.
         type: str
         no_log: true
       cluster_valkey_backup_password:
         description:
           - Password for the Valkey user C(backup), which can copy all data and pause writes during a backup.
-          - Defaults to a password that is generated once and stored in O(cluster_secrets_dir).
+          - Defaults to a password that is generated once and kept in the secret store.
         type: str
         no_log: true
       cluster_valkey_monitor_password:
         description:
           - Password for the Valkey user C(monitor), used by the exporters to read statistics.
-          - Defaults to a password that is generated once and stored in O(cluster_secrets_dir).
+          - Defaults to a password that is generated once and kept in the secret store.
         type: str
         no_log: true
       cluster_valkey_watcher_password:
         description:
           - Password for the Valkey user C(watcher), used by C(holdfast-metrics) to check cluster health.
-          - Defaults to a password that is generated once and stored in O(cluster_secrets_dir).
+          - Defaults to a password that is generated once and kept in the secret store.
         type: str
         no_log: true
       cluster_pgbouncer_user:

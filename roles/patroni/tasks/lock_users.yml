@@ -22,11 +22,7 @@
 
     # A user created later with the same name must not inherit the old password.
     - name: lock_users | Delete the generated passwords of dropped users
-      ansible.builtin.file:
-        path: "{{ cluster_plan.secrets_dir }}/postgresql_user_{{ item | join }}"
-        state: absent
-      loop: "{{ cluster_plan.patroni.absent_users | product(['', '.next', '.previous']) }}"
-      delegate_to: localhost
-      vars:
-        ansible_become: false
-      when: __patroni_cluster.leader == inventory_hostname
+      holdfast.persistence._secret_store:
+        step: delete
+        names: "{{ ['postgresql_user_'] | product(cluster_plan.patroni.absent_users, ['', '.next', '.previous']) | map('join') }}"
+      when: __patroni_cluster.leader == inventory_hostname and cluster_plan.patroni.absent_users | length > 0

@@ -7,8 +7,8 @@ tls_clients: []
 tls_revoked: []
 tls_extra_names: []
 tls_monitoring: "{{ 'monitoring' in group_names }}"
-tls_days: 365
+tls_days: 0
 tls_client_days: 0
 tls_renew_days: 30
-tls_ca_days: 3650
+tls_ca_days: 18250
 tls_check_timeout: 30

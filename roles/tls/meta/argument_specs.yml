@@ -23,13 +23,15 @@ argument_specs:
           - Directory on the controller that contains C(ca.crt) and the C(hosts/<host>/<service>.pem) files. Each PEM file holds a private key and certificate.
             The services are C(etcd), C(etcd-client), C(postgresql), C(pgbouncer), C(haproxy), C(valkey), C(pgbackrest), C(backup), C(monitoring) and
             C(exporter). For the PostgreSQL users C(replicator), C(rewinder) and C(dumper), replace C(<service>) with the user name.
+          - With O(tls_provider=internal), these files are in the secret store, into which any files in the directory are moved.
           - C(clients-ca.crt) is the CA for users and applications. Certificates issued by this CA are not accepted for connections between members.
           - The pgBackRest certificate must also list the host's IP address as a DNS subject alternative name, because pgBackRest matches addresses against
             DNS entries.
       tls_keys_dir:
         type: path
         default: ""
-        description: Path to another site's O(tls_dir). The CA keys in that directory are used to sign certificates during this run, but are not copied.
+        description: Path to another site's O(tls_dir). The CA keys in that directory, or in the copy of that site's secret store next to it, are
+          used to sign certificates during this run, but are not copied.
       tls_clients:
         type: list
         elements: dict
@@ -70,8 +72,10 @@ argument_specs:
           - Defaults to V(true) on hosts in the C(monitoring) group.
       tls_days:
         type: int
-        default: 365
-        description: Validity period of new certificates, in days.
+        default: 0
+        description:
+          - Validity period of new certificates, in days. With V(0), they are valid for as long as their CA, and need no renewal.
+          - Apple's TLS stack, which .NET uses on macOS, rejects a server certificate that is valid for more than 825 days.
       tls_client_days:
         type: int
         default: 0
@@ -84,7 +88,7 @@ argument_specs:
         description: Renew certificates that expire within this number of days.
       tls_ca_days:
         type: int
-        default: 3650
+        default: 18250
         description: Validity period of a new CA, in days.
       tls_check_timeout:
         type: int

@@ -67,7 +67,7 @@ argument_specs:
             type: str
             required: true
           password:
-            description: The user's password. By default, it is generated and stored as C(valkey_user_NAME) in C(cluster_secrets_dir).
+            description: The user's password. By default, it is generated and stored as C(valkey_user_NAME) in the secret store.
             type: str
             no_log: true
           rules:

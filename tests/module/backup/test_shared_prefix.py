@@ -160,10 +160,8 @@ def test_controller_secret_is_checked_against_the_copies(
         entry = {**deployed.config["offsite"][0], kind: secret}
         return " ".join(map(str, destinations.check_destinations({**options, "offsite": [entry]})))
 
-    # Nothing has been uploaded, so the secret may change, but a kit would not open the next upload.
+    # Nothing has been uploaded, so the secret may change.
     assert findings("passphrases", "other") == ""
-    assert "the hosts use a different passphrase" in findings("kit", "other")
     upload_without_claim(deployed, 1)
-    assert findings("kit", "ours") == ""
-    for check in ("passphrases", "kit"):
-        assert "does not open the backups" in findings(check, "other")
+    assert findings("passphrases", "ours") == ""
+    assert "does not open the backups" in findings("passphrases", "other")

@@ -9,7 +9,6 @@ import json
 import os
 import shutil
 import subprocess
-import sys
 import tempfile
 import threading
 import time
@@ -24,7 +23,7 @@ from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations.di
     preconditions,
     steps,
 )
-from support import plans, playbook
+from support import plans
 from support.operation_simulator import load_default_options
 from support.servers.postgresql_releases import SUITES, create_wrappers, unpack
 from support.servers.run_module import ModuleFailedError, finish, start
@@ -190,27 +189,22 @@ def findings(repository: Repository, tmp_path: Path, monkeypatch: pytest.MonkeyP
     return run
 
 
-@pytest.mark.parametrize("check", ["passphrases", "kit"])
-def test_only_the_right_passphrase_is_accepted(findings: Callable[..., str], check: str) -> None:
-    assert findings(check) == ""
+def test_only_the_right_passphrase_is_accepted(findings: Callable[..., str]) -> None:
+    assert findings("passphrases") == ""
     for change in ({"passphrase": "another passphrase"}, {"encrypt": False}):
-        found = findings(check, **change)
+        found = findings("passphrases", **change)
         assert "does not open the backups" in found
         assert PASSPHRASE not in found
 
 
-def test_new_location_may_have_a_new_passphrase_but_is_no_basis_for_a_kit(findings: Callable[..., str]) -> None:
+def test_new_location_may_have_a_new_passphrase(findings: Callable[..., str]) -> None:
     assert findings("passphrases", path="/nonexistent", passphrase="another passphrase") == ""
-    assert "no stanza" in findings("kit", path="/nonexistent")
 
 
-def test_outage_blocks_only_a_change_of_passphrase_and_a_kit(
-    repository: Repository, findings: Callable[..., str]
-) -> None:
+def test_outage_blocks_only_a_change_of_passphrase(repository: Repository, findings: Callable[..., str]) -> None:
     Path(repository.entry["path"]).chmod(0)
     assert findings("passphrases") == findings("owners") == ""
     assert "cannot be verified" in findings("passphrases", passphrase="another passphrase")
-    assert "cannot be verified" in findings("kit")
 
 
 @pytest.mark.e2e_full
@@ -223,18 +217,3 @@ def test_repository_of_a_running_cluster_is_neither_shared_nor_deleted(
         assert "is still running" in findings("deletion", "198.18.1.11")
     Path(repository.entry["path"], "backup/orders").mkdir()
     assert "also contains backups of orders" in findings("deletion")
-
-
-def test_no_kit_is_written_with_a_wrong_passphrase(repository: Repository, tmp_path: Path) -> None:
-    (tmp_path / "secrets").mkdir()
-    (tmp_path / "secrets/pgbackrest_main").write_text("another passphrase\n")
-    variables = {"ansible_connection": "local", "ansible_become": False, "ansible_python_interpreter": sys.executable}
-    variables |= {"cluster_name": "lab", "cluster_secrets_dir": str(tmp_path / "secrets")}
-    variables |= {"pgbackrest_repositories": [{key: repository.entry[key] for key in ("name", "type", "path")}]}
-    (tmp_path / "hosts.json").write_text(json.dumps({"postgresql": {"hosts": {"db1": variables}}}))
-    words = playbook.build_command([tmp_path / "hosts.json"], "recovery_kit", (), {"recovery_kit": tmp_path / "kit"})
-    done = playbook.run(
-        words, {**os.environ, **playbook.SETTINGS, "HOLDFAST_KIT_PASSPHRASE": "the passphrase of a test kit"}
-    )
-    assert not (tmp_path / "kit").exists()
-    assert "main: the controller's passphrase does not open the backups" in done.failures

@@ -14,7 +14,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any, TypeVar
 
-from support import NEWEST_PSQL, ROOT, TLS
+from support import NEWEST_PSQL, ROOT, TLS, secret_store
 from support.faults import health
 from support.faults.health import HostStatus
 
@@ -135,7 +135,11 @@ class FaultTargets:
 
     def secret(self, name: str) -> str:
         """Return a generated secret."""
-        return (self.directory / "secrets" / name).read_text(encoding="utf-8").strip()
+        return (
+            (secret_store.export(self.directory / "secrets", self.directory / "exported") / name)
+            .read_text(encoding="utf-8")
+            .strip()
+        )
 
     def certificates(self) -> dict[str, str]:
         """Return the paths of the application's TLS files: ca, certificate and key."""

@@ -56,9 +56,6 @@ class Hosts(restore_postgresql.Hosts):
         if stage.name == "restore_valkey" and not self.check_mode:
             self.valkey_data = self.valkey_data or "empty"
 
-    def recovery_kit(self, host: str, arguments: Values) -> Values:
-        return {"changed": False}
-
     def backup_command(self, host: str, arguments: Values) -> Values:
         return {"output": {"label": self.valkey_backups[-1], "moment": "noon"}}
 

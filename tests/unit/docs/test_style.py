@@ -19,7 +19,7 @@ PRONOUNS = re.compile(r"\b(it|its|they|them|themselves|itself|whom)\b", re.IGNOR
 EMPTY_VERBS = re.compile(r"^(Have|Let|Say)\b")
 PLAYS_AND_TASKS = ("playbooks/*.yml", "playbooks/_*/*.yml", "playbooks/_*/tasks/*.yml")
 TASK_FILES = sorted(path for pattern in (*PLAYS_AND_TASKS, "roles/*/tasks/*.yml") for path in ROOT.glob(pattern))
-TEXTS = ("*.md", "docs/**/*.md", "examples/*", "plugins/**/*.py")
+TEXTS = ("*.md", "docs/**/*.md", "examples/**/*.*", "plugins/**/*.py")
 DECLARED = ("playbooks/**/*.yml", "roles/*/tasks/*.yml", "roles/*/meta/argument_specs.yml")
 READ = sorted({path for pattern in (*TEXTS, *DECLARED) for path in ROOT.glob(pattern)} - {ROOT / "CHANGELOG.md"})
 

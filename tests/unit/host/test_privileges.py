@@ -45,6 +45,7 @@ SAFE_WRITERS = {
     "plugins/modules/pgbouncer_pool.py: start_pause_unit": RUN,
     "plugins/modules/_service_apply.py: install_helper_build": "/usr/local/lib/holdfast is root's",
     "plugins/modules/_service_apply.py: write_build_files": "/etc and /usr/local are root's",
+    "plugins/module_utils/backup/storage/secret_copies.py: _provide_rclone": "/var/cache is root's",
     "plugins/modules/_failover_drill.py: start_writers": RUN,
     "plugins/modules/_run_lock.py: acquire_lock": RUN,
     "roles/patroni/files/patroni_follow.py: replace_private_file": "the program runs as postgres",

@@ -89,7 +89,7 @@ def test_specification_includes_those_of_imported_playbooks(path: Path) -> None:
     run = {inner.stem for inner in list_imports(path) if inner.parent == ROOT / "playbooks"}
     # These interleave the steps of other playbooks instead of importing them whole.
     interleaved = {"restore_postgresql", "site"}
-    run |= {"clone": interleaved, "disaster_recovery": {"recovery_kit", *interleaved}}.get(path.stem, set())
+    run |= {"clone": interleaved, "disaster_recovery": interleaved}.get(path.stem, set())
     assert set(SPECS[path.stem].includes) == run
 
 
@@ -157,7 +157,7 @@ def test_every_tier_tag_is_checked_for_hosts() -> None:
 
 def test_playbooks_that_change_or_check_a_cluster_require_one() -> None:
     # These playbooks fail with their own errors about a name, a confirmation or a preflight rule.
-    own = {"adopt", "destroy", "init", "kubernetes", "preflight", "remove_node", "replace_node", "site"}
+    own = {"adopt", "destroy", "init", "kubernetes", "preflight", "remove_node", "replace_node", "secrets", "site"}
     assert {name for name, contract in SPECS.items() if not contract.required_groups} == own
 
 

@@ -12,7 +12,7 @@ from .play_files import PLAYBOOKS, list_playbook_tasks
 UNLOCKED = {
     **dict.fromkeys(("check", "preflight", "report", "status"), "it is read-only"),
     **dict.fromkeys(
-        ("endpoints", "init", "kubernetes", "recover_secrets", "recovery_kit"),
+        ("endpoints", "init", "kubernetes"),
         "it writes only on the controller or on application hosts",
     ),
     **dict.fromkeys(

@@ -159,7 +159,9 @@ def test_password_rotation_does_not_escalate_on_the_controller(tmp_path: Path) -
         "hosts": "all",
         "gather_facts": False,
         "become": True,
-        "vars": {"cluster_plan": {"secrets_dir": str(secrets), "valkey": {"secrets": ["one"]}}},
+        "vars": {
+            "cluster_plan": {"secrets_dir": str(secrets), "secrets": {"supplied": {}}, "valkey": {"secrets": ["one"]}}
+        },
         "tasks": [{"holdfast.persistence._password_rotation": {"engine": "valkey", "step": "begin"}}],
     }
     (tmp_path / "hosts.yml").write_text(yaml.safe_dump(inventory))

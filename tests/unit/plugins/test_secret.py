@@ -155,8 +155,11 @@ def test_run_without_preflight_generates_no_secret(tmp_path: Path, evaluate: Eva
     directory = tmp_path / "secrets"
     result = evaluate("{{ lookup('holdfast.persistence.secret', 'one', dir=directory) }}", directory=str(directory))
     assert result["failed"]
-    assert f"The file {directory}/one is missing. Secrets are generated only by site.yml" in result["msg"]
-    assert "Copy the secrets directory" in result["msg"]
+    assert (
+        f"The secret one is missing from {directory} and from the secret store. Secrets are generated only by site.yml"
+        in result["msg"]
+    )
+    assert "runbooks/secrets-directory.md" in result["msg"]
     assert not directory.exists()
 
 
@@ -169,5 +172,5 @@ def test_check_mode_generates_no_secret(tmp_path: Path) -> None:
 
 
 def test_check_mode_fails_where_the_real_run_would(tmp_path: Path) -> None:
-    with pytest.raises(ValueError, match="Copy the secrets directory"):
+    with pytest.raises(ValueError, match="runbooks/secrets-directory"):
         read_or_create_secret(str(tmp_path), "one", 40, check_mode=True, may_create=False)

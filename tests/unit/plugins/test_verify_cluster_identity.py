@@ -37,7 +37,7 @@ def identify(root: Path, playbook: str, others: list[str], **variables: Any) -> 
         return {"rc": done.returncode, "stdout": done.stdout, "stderr": done.stderr}
 
     validation = parse_spec(playbook, read_yaml(ROOT / f"playbooks/specs/{playbook}.yml")).validation
-    checks = validation.list_identity_checks(variables.get("__options", {"destroy_secrets": False}))
+    checks = list(validation.identity_checks)
     task = mock.Mock(args={"checks": checks}, async_val=0, check_mode=False)
     action = ActionModule(task, mock.Mock(), mock.Mock(), DataLoader(), mock.Mock())
     task_vars = {
@@ -121,24 +121,6 @@ def test_new_vip_is_not_deployed_without_a_preflight(tmp_path: Path, playbook: s
         run(playbook, "192.0.2.10")
     assert run(playbook, "192.0.2.100")["cluster"] == "orders"
     assert run("site", "192.0.2.10")["cluster"] == "orders"
-
-
-@pytest.mark.usefixtures("peer")
-def test_secrets_of_two_clusters_are_not_deleted(tmp_path: Path) -> None:
-    def issue(cluster: str, host: str) -> None:
-        key, now = certificates.generate_private_key(), datetime.datetime.now(datetime.UTC)
-        path = tmp_path / f"tls/hosts/{host}/etcd.pem"
-        path.parent.mkdir(parents=True)
-        path.write_bytes(
-            certificates.encode_certificates_pem([certificates.create_ca_certificate(cluster, key, now, 1)])
-        )
-
-    variables = {"__options": {"destroy_secrets": True}, "tls_provider": "internal", "tls_dir": f"{tmp_path}/tls"}
-    issue("orders", "db1")
-    assert identify(tmp_path, "destroy", PRODUCTION, **variables)["cluster"] == "orders"
-    issue("billing", "db2")
-    with pytest.raises(AnsibleActionFail, match="also used by the cluster billing"):
-        identify(tmp_path, "destroy", PRODUCTION, **variables)
 
 
 RUN_0_3 = r"Nothing was changed\. .* Run release 0\.3 \(commit 1dde22a7\) first"

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import datetime
 import re
 import subprocess
 from pathlib import Path
@@ -15,6 +16,7 @@ from ansible_collections.holdfast.persistence.plugins.plugin_utils.preflight.con
     OLDEST_ANSIBLE_CORE,
     SECRETS,
 )
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls import certificates
 
 OURS, OTHERS, NEXT = "11" * 32, "22" * 32, "33" * 32
 
@@ -68,7 +70,7 @@ def test_hosts_with_a_ca_unknown_to_the_controller_are_rejected(sample, has, wor
     problem = with_secrets(sample, ca_digests=has).probe(ca_digests=frozenset({OURS})).only("ca_mismatch")
     assert problem.hosts == ("node1", "node2", "node3")
     assert words in problem.found
-    assert "Copy /home/op/.secrets" in problem.remedy
+    assert "runbooks/secrets-directory.md" in problem.remedy
 
 
 @pytest.mark.parametrize(
@@ -92,6 +94,24 @@ def test_ca_is_not_created_while_hosts_are_excluded(sample):
     assert "node3" in problem.found
     assert "without --limit" in problem.remedy
     assert with_secrets(sample, ca_digests=[OURS]).unprobed("node3").rules() == []
+
+
+@pytest.mark.parametrize(
+    ("days", "variables", "is_due"), [(1800, {}, True), (1900, {}, False), (1800, {"tls_days": 365}, False)]
+)
+def test_ca_that_expires_within_five_years_causes_a_warning(sample, tmp_path, days, variables, is_due):
+    def write(name, *lifetimes):
+        now = datetime.datetime.now(datetime.UTC)
+        cas = [
+            certificates.create_ca_certificate(name, certificates.generate_private_key(), now, one) for one in lifetimes
+        ]
+        (tmp_path / name).write_bytes(certificates.encode_certificates_pem(cas))
+        return str(tmp_path / name)
+
+    # The first file is in the middle of a rotation.
+    left = action.read_days_left([write("members", 10, 9000), write("clients", days), str(tmp_path / "missing")])
+    verdict = sample.controller(ca_days_left=left).variables(**variables).verdict()
+    assert (left, [warning.rule for warning in verdict.warnings]) == (days - 1, ["ca_expiry"] * is_due)
 
 
 USED = frozenset(

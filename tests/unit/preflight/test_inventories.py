@@ -85,7 +85,9 @@ def read():
 
 
 @pytest.mark.parametrize("name", ["converged", "standard", "lab"])
-def test_shipped_inventory_passes(read, name):
+def test_shipped_inventory_passes(read, name, tmp_path, monkeypatch):
+    # `make lab` may have left a secret store in the checkout.
+    monkeypatch.setenv("HOLDFAST_LAB_DIR", str(tmp_path))
     verdict = validation.run_preflight(read(ROOT / "inventories" / name))
     assert validation.format_problems([*verdict.problems, *verdict.warnings]) == ""
 

@@ -211,7 +211,7 @@ def test_ca_key_is_required_only_to_issue_certificates(tmp_path):
     provide(tmp_path)
     (tmp_path / "ca.key").unlink()
     assert provide(tmp_path).issue_reasons == {}
-    with pytest.raises(OperationError, match="Restore it to"):
+    with pytest.raises(OperationError, match="Import it with"):
         provide(tmp_path, desired_items={"etcd": dataclasses.replace(DESIRED, common_name="node2")})
 
 

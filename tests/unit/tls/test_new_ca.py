@@ -32,7 +32,7 @@ def build_plan(directory: Path) -> dict[str, object]:
 def test_directory_not_matching_the_cluster_is_rejected_without_changes(tmp_path: Path) -> None:
     directory = tmp_path / "tls"
     with pytest.raises(
-        OperationError, match=r"tls/ca.crt is missing. Only site.yml can create a CA.*Copy the secrets directory"
+        OperationError, match=r"tls/ca.crt is missing. Only site.yml can create a CA.*runbooks/secrets-directory.md"
     ):
         load_or_issue_certificates(build_plan(directory), "node1", check_mode=False)
     assert not directory.exists()

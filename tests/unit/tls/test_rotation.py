@@ -6,7 +6,6 @@ from __future__ import annotations
 import contextlib
 import datetime
 import os
-import subprocess
 
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.errors import OperationError
@@ -24,7 +23,6 @@ from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.certifica
     parse_leaf_certificate,
     parse_private_key,
 )
-from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.passphrase import VARIABLE
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.tls.rotation import (
     CertificateRotation,
     issue_probe_certificates,
@@ -41,6 +39,8 @@ from cryptography import x509
 from cryptography.exceptions import InvalidSignature
 from hypothesis import given
 from hypothesis import strategies as st
+from support import ROOT
+from support.yaml_files import read_yaml
 
 NOW = datetime.datetime(2026, 1, 1, tzinfo=datetime.UTC)
 LATER = NOW + datetime.timedelta(hours=1)
@@ -312,56 +312,6 @@ def test_acceptance_is_ignored_if_the_server_requires_no_client_certificate():
     assert find_endpoint_problem(free, "aa", ProbeResult(GOOD, distrusted=GOOD)) == ""
 
 
-PASSPHRASE = "more than twenty characters"
-
-
-def list_unencrypted_keys(directory):
-    return [path.name for path in directory.glob("*ca.key*") if "BEGIN ENCRYPTED" not in path.read_text()]
-
-
-def test_passphrase_encrypts_keys_once_and_openssl_can_decrypt_them(tmp_path, monkeypatch):
-    provide(tmp_path)
-    before = (tmp_path / "ca.key").read_bytes()
-    monkeypatch.setenv(VARIABLE, PASSPHRASE)
-    checked = CertificateStore(
-        str(tmp_path), IssuanceOptions("lab", LATER, 365, 30, 3650), check_mode=True
-    ).ensure_certificates("node1", DESIRED_STATES, {})
-    assert checked.encrypted_key_files == sorted(list_unencrypted_keys(tmp_path)) == ["ca.key", "clients-ca.key"]
-    assert [provide(tmp_path).encrypted_key_files for _run in range(2)] == [checked.encrypted_key_files, []]
-    assert list_unencrypted_keys(tmp_path) == []
-    assert (
-        subprocess.check_output(["openssl", "pkey", "-in", tmp_path / "ca.key", "-passin", f"env:{VARIABLE}"]) == before
-    )
-
-
-def test_no_step_of_a_rotation_leaves_a_readable_key(tmp_path, monkeypatch):
-    monkeypatch.setenv(VARIABLE, PASSPHRASE)
-    assert provide(tmp_path, NOW).encrypted_key_files == []
-    for step in ("begin", "switch", "finish"):
-        rotate(tmp_path).start_step(step)
-        assert list_unencrypted_keys(tmp_path) == []
-        pems = provide(tmp_path).pems
-        assert step == "switch" or issue_probe_certificates(str(tmp_path), "lab", LATER)
-        rotate(tmp_path).mark_step_verified(step)
-    assert get_issuer(pems["etcd"], *read_trusted(tmp_path))
-
-
-def test_passphrase_is_needed_only_to_issue(tmp_path, monkeypatch):
-    monkeypatch.setenv(VARIABLE, PASSPHRASE)
-    before = provide(tmp_path)
-    monkeypatch.delenv(VARIABLE)
-    assert provide(tmp_path).pems == before.pems
-    with pytest.raises(OperationError, match=f"must be issued.*set {VARIABLE}"):
-        provide(tmp_path, LATER + datetime.timedelta(days=350))
-    with pytest.raises(OperationError, match=f"ca.key is encrypted. Set {VARIABLE}"):
-        rotate(tmp_path).start_step("begin")
-    for wrong, reported in ((PASSPHRASE.upper(), "Cannot decrypt"), ("short", "has 5 characters")):
-        monkeypatch.setenv(VARIABLE, wrong)
-        with pytest.raises(OperationError, match=reported):
-            provide(tmp_path)
-    assert sorted(os.listdir(tmp_path)) == FILES
-
-
 def test_client_certificates_can_have_a_shorter_lifetime(tmp_path):
     def provided(days):
         return CertificateStore(
@@ -375,3 +325,23 @@ def test_client_certificates_can_have_a_shorter_lifetime(tmp_path):
         365,
         60,
     ]
+
+
+@pytest.mark.parametrize("years", [0, 1, 44])
+def test_default_certificates_outlast_the_last_run_by_five_years(tmp_path, years):
+    defaults = read_yaml(ROOT / "roles/tls/defaults/main.yml")
+    lifetimes = [defaults[f"tls_{name}"] for name in ("days", "renew_days", "ca_days", "client_days")]
+    last_run = NOW + datetime.timedelta(days=366 * years)
+
+    def run(now, *days):
+        options = IssuanceOptions("lab", now, *days, revoked_serials=frozenset({1}))
+        return CertificateStore(str(tmp_path), options, False).ensure_certificates("node1", DESIRED_STATES, CLIENTS)
+
+    # The certificates of release 0.3 were valid for a year.
+    run(NOW, 365, *lifetimes[1:])
+    outcome = run(last_run, *lifetimes)
+    texts = (outcome.combined_ca_pem, *outcome.pems.values(), client(tmp_path))
+    ends = [one.not_valid_after_utc for text in texts for one in x509.load_pem_x509_certificates(text.encode())]
+    ends.append(x509.load_pem_x509_crl(outcome.crl_pem.encode()).next_update_utc)
+    assert min(ends) > last_run + datetime.timedelta(days=5 * 366)
+    assert run(last_run, *lifetimes).issue_reasons == {}

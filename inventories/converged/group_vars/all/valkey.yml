@@ -5,6 +5,6 @@ valkey_instances:
   - port: 7001
   - port: 7002
 
-# Application users. If `password` is omitted, one is generated and stored in cluster_secrets_dir.
+# Application users. If `password` is omitted, one is generated and kept in the secret store.
 valkey_users:
   - name: orderapp

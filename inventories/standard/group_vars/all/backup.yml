@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Short retention on the backup host, long retention off site. Store credentials in a vault. Passphrases are generated in cluster_secrets_dir.
+# Short retention on the backup host, long retention off site. Store credentials in a vault. Passphrases are generated in the secret store.
 pgbackrest_repositories:
   - name: main
     type: host

@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Databases and their owners. If `password` is omitted, one is generated and stored in cluster_secrets_dir.
+# Databases and their owners. If `password` is omitted, one is generated and kept in the secret store.
 patroni_databases:
   - name: orderdb
     owner: orderuser

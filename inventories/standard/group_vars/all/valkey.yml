@@ -4,6 +4,6 @@
 valkey_instances:
   - port: 7001
 
-# Application users. If `password` is omitted, one is generated and stored in cluster_secrets_dir.
+# Application users. If `password` is omitted, one is generated and kept in the secret store.
 valkey_users:
   - name: orderapp

@@ -4,7 +4,7 @@
 The checks are:
 
 - passphrases: each passphrase is already deployed, or opens its destination. It replaces a deployed one only if that can be verified.
-- kit: each passphrase is deployed and opens its destination, which must be reachable.
+- secrets: each reachable destination has a current copy of the secret store.
 - owners: no other cluster is using a destination. An unreachable destination passes, so that an outage does not block site.yml.
 - deletion: no other cluster is using, or has backups in, a repository or backup directory on this host.
 """
@@ -24,18 +24,20 @@ from ...health import Finding
 from ...host.files.content import read_text
 from ...pgbackrest import catalog, command_options, heartbeat, temporary_client
 from ..scheduling import context as contexts
-from . import manifest, offsite, store
+from . import manifest, offsite, secret_copies, store
 
 PGBACKREST_CONFIG = "/etc/pgbackrest.conf"
 ARGUMENTS: dict[str, Any] = {
-    "checks": {"type": "list", "elements": "str", "choices": ["passphrases", "kit", "owners", "deletion"]},
+    "checks": {"type": "list", "elements": "str", "choices": ["passphrases", "secrets", "owners", "deletion"]},
     "cluster": {"type": "str", "required": True},
     # The addresses of the cluster's hosts.
     "addresses": {"type": "list", "elements": "str", "required": True},
+    # Identifies the current revision of the secret store.
+    "store_digest": {"type": "str", "default": ""},
     "repositories": {"type": "list", "elements": "dict", "default": []},
     "offsite": {"type": "list", "elements": "dict", "default": []},
 }
-RECOVERY_REMEDY = "Restore the passphrase from the recovery kit, or delete its file from the secrets directory and run recover_secrets.yml"
+RECOVERY_REMEDY = "Correct the passphrase in the inventory, or import it with secrets.yml; see docs/backup.md"
 
 Options = Mapping[str, Any]
 
@@ -46,6 +48,7 @@ def check_destinations(options: Options) -> list[Finding]:
         *(finding for entry in options["repositories"] for finding in _check_repository(entry, options)),
         *(finding for entry in options["offsite"] for finding in _check_offsite_target(entry, options)),
         *(_check_backup_dir_not_shared(options["cluster"]) if "deletion" in options["checks"] else ()),
+        *(secret_copies.check_copies(options) if "secrets" in options["checks"] else ()),
     ]
 
 
@@ -55,33 +58,31 @@ def _check_repository(entry: command_options.RepositoryEntry, options: Options) 
     config = read_text(PGBACKREST_CONFIG)
     match = re.search(rf"^repo{number}-cipher-pass=(.*)$", config, re.MULTILINE)
     deployed, desired = match[1].strip() if match else "", str(entry["passphrase"]).strip() if entry["encrypt"] else ""
-    must_open = "kit" in checks or ("passphrases" in checks and desired != deployed)
+    must_open = "passphrases" in checks and desired != deployed
     must_be_unused = "owners" in checks or ("deletion" in checks and is_local)
     if "deletion" in checks and is_local:
         yield from _check_repository_not_shared(entry, stanza)
     # A new host has no pgBackRest yet. It is checked before Patroni starts, and when the stanza is created.
-    is_new = "kit" not in checks and not ("tls-server-auth=" in config and shutil.which("pgbackrest"))
+    is_new = not ("tls-server-auth=" in config and shutil.which("pgbackrest"))
     if is_new or not (must_open or must_be_unused):
         return
     with temporary_client.open_pgbackrest_runner(stanza, [entry]) as run:
         # Listing needs no passphrase, so this distinguishes an outage from a wrong passphrase.
         outage = _call_and_return_error(lambda: heartbeat.read_heartbeats(run, stanza, number))
         if must_open:
-            verify = partial(_verify_repository_passphrase, run, stanza, number, is_required="kit" in checks)
-            yield from _check_passphrase(where, checks, deployed, desired, outage=outage, verify=verify)
+            verify = partial(_verify_repository_passphrase, run, stanza, number)
+            yield from _check_passphrase(where, deployed, desired, outage=outage, verify=verify)
         if must_be_unused and not outage:
             yield from _check_destination_owner(
                 where, lambda: heartbeat.require_no_other_primary(run, stanza, [number], options["addresses"])
             )
 
 
-def _verify_repository_passphrase(run: catalog.CommandRunner, stanza: str, number: int, *, is_required: bool) -> None:
+def _verify_repository_passphrase(run: catalog.CommandRunner, stanza: str, number: int) -> None:
     try:
-        info = catalog.read_repository_info(run, stanza, number)
+        catalog.read_repository_info(run, stanza, number)
     except OperationError as error:
         raise OperationError("pgBackRest cannot decrypt or parse the stanza's info files") from error
-    if info.uninitialized_repositories and is_required:
-        raise OperationError(f"{catalog.NO_STANZA} '{stanza}'", "Check its location, and run site.yml")
 
 
 def _check_repository_not_shared(entry: command_options.RepositoryEntry, stanza: str) -> Iterator[Finding]:
@@ -104,7 +105,7 @@ def _check_backup_dir_not_shared(cluster: str) -> Iterator[Finding]:
 def _check_offsite_target(entry: Options, options: Options) -> Iterator[Finding]:
     checks, where = options["checks"], f"{entry['name']} (off-site)"
     # A new host runs the same checks when it claims the target.
-    if checks == ["deletion"] or not ("kit" in checks or (os.path.exists(contexts.CONFIG) and shutil.which("rclone"))):
+    if checks == ["deletion"] or not (os.path.exists(contexts.CONFIG) and shutil.which("rclone")):
         return
     config = contexts.load_backup_context(contexts.CONFIG).config
     context = contexts.BackupContext({**config, "cluster": options["cluster"], "addresses": options["addresses"]})
@@ -116,11 +117,9 @@ def _check_offsite_target(entry: Options, options: Options) -> Iterator[Finding]
     target = offsite.OffsiteTarget(context, entry)
     outage = _call_and_return_error(lambda: offsite.list_names_under_prefix(target))
     # Unlike pgBackRest, rclone works with a wrong passphrase, so a deployed one may be wrong too.
-    if target.encrypted or "kit" in checks or _get_destination_secret(entry) != deployed:
+    if target.encrypted or _get_destination_secret(entry) != deployed:
         verify = partial(offsite.verify_target_secret, target)
-        yield from _check_passphrase(
-            where, checks, deployed, _get_destination_secret(entry), outage=outage, verify=verify
-        )
+        yield from _check_passphrase(where, deployed, _get_destination_secret(entry), outage=outage, verify=verify)
     if "owners" in checks and not outage:
         yield from _check_destination_owner(where, lambda: offsite.require_target_ownership(context, target))
 
@@ -131,7 +130,6 @@ def _get_destination_secret(entry: Options) -> str:
 
 def _check_passphrase(
     where: str,
-    checks: list[str],
     deployed: str,
     desired: str,
     *,
@@ -139,19 +137,13 @@ def _check_passphrase(
     verify: Callable[[], object],
 ) -> Iterator[Finding]:
     if outage:
-        if "kit" not in checks and deployed in ("", desired):
+        if deployed in ("", desired):
             return
-        subject = "the controller's passphrase" if deployed == desired else "a passphrase that is not yet deployed"
-        actual = f"{subject} cannot be verified, because the destination is unreachable: {outage}"
+        actual = f"a passphrase that is not yet deployed cannot be verified, because the destination is unreachable: {outage}"
         remedy = "Make the destination reachable, and check its settings and passphrase on the controller"
     elif error := _call_and_return_error(verify):
         actual = f"the controller's passphrase does not open the backups: {error.problem}"
         remedy = error.remedy or RECOVERY_REMEDY
-    elif "kit" in checks and desired != deployed:
-        actual, remedy = (
-            "the hosts use a different passphrase than the controller",
-            f"Run site.yml. {RECOVERY_REMEDY} if it is wrong",
-        )
     else:
         return
     yield Finding("backup_passphrase", "critical", where, actual, "a passphrase that opens the backups", f"{remedy}.")

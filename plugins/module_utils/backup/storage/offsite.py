@@ -205,7 +205,7 @@ def list_names_under_prefix(target: OffsiteTarget) -> list[str]:
 
 def verify_target_secret(target: OffsiteTarget) -> None:
     """Raise OperationError unless a target's secret decrypts its copies, or authenticates one of them. An empty target passes."""
-    remedy = "Restore its secret from the recovery kit or with recover_secrets.yml, or start over with a new prefix"
+    remedy = "Import its secret with secrets.yml, or start over with a new prefix"
     if target.encrypted:
         # rclone skips the names that it cannot decrypt, so with a wrong passphrase the target appears to be empty.
         is_used = any(map(_ENCRYPTED_NAME.fullmatch, list_names_under_prefix(target)))
@@ -349,6 +349,11 @@ def _build_s3_settings(declared: Mapping[str, Any]) -> dict[str, Any]:
 
 def _build_azure_settings(declared: Mapping[str, Any]) -> dict[str, Any]:
     endpoint = _build_endpoint_url(declared.get("endpoint"), declared.get("port"))
+    if declared.get("key_type") == "sas":
+        root = endpoint or "https://blob.core.windows.net"
+        is_path, account = declared.get("uri_style") == "path", declared["account"]
+        url = f"{root}/{account}" if is_path else root.replace("://", f"://{account}.")
+        return {"type": "azureblob", "sas_url": f"{url}/{declared['container']}?{declared['key'].lstrip('?')}"}
     if endpoint and declared.get("uri_style", "host") == "path":
         # rclone prepends the account to the host name unless it is given a full SAS URL.
         query = generate_sas_token(declared["account"], declared["key"], clock.get_utc_time() + SAS_LIFETIME)

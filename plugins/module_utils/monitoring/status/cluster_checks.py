@@ -157,7 +157,7 @@ def _check_hosts_share_ca(model: StatusData) -> Iterator[Finding]:
                 f"{', '.join(names)} trust {' and '.join(one[:12] for one in held)}" for held, names in groups.items()
             ),
             "a CA trusted by all hosts",
-            "Restore the cluster's original secrets directory on the controller, then run site.yml. "
+            "Run site.yml with the cluster's original secret store. "
             "Until then, existing connections continue to work but new connections fail.",
         )
     for host in trusting if common else []:
@@ -167,8 +167,8 @@ def _check_hosts_share_ca(model: StatusData) -> Iterator[Finding]:
                 "critical",
                 host["name"],
                 "certificates issued by a CA unknown to this controller",
-                "the controller's secrets directory matches the cluster",
-                "Copy the secrets directory from the original controller before making any changes from this controller.",
+                "a secret store that matches the cluster",
+                "After an upgrade from 0.3, run site.yml where the secrets directory is. Make no changes from this controller until then.",
             )
 
 
@@ -200,7 +200,7 @@ def _check_certificate_expiry(host: str, certificate: StatusData, limits: tuple[
             f"{host}, {certificate['file']}",
             f"{days} days left",
             f"more than {warning} days (critical at {critical})",
-            "Run site.yml to renew the certificate.",
+            "Run site.yml to renew the certificate, or rotate_certificates.yml to replace its CA.",
         )
 
 

@@ -8,6 +8,7 @@ from typing import Any
 
 from ...haproxy.stats import list_up_servers
 from ...postgresql.replication_state import normalize_synchronous_mode
+from . import run_history
 from .targets import ALL_QUERIES
 
 ENGINES = ("patroni", "etcd", "valkey")
@@ -91,6 +92,9 @@ def build_cluster_status(
         "group_sizes": dict(group_sizes or {}),
         "vip": {"address": vip, "holders": [host["name"] for host in hosts if vip and vip in host["addresses"]]},
         "hosts": hosts,
+        "runs": run_history.select_recent_changes(
+            run for answer in answers["host"] for run in (answer.get("result") or {}).get("runs", ())
+        ),
         "patroni": _summarize_patroni(by_engine["patroni"]),
         "etcd": _summarize_etcd(by_engine["etcd"]),
         "routing": summarize_each_host("haproxy", _summarize_haproxy_routing),

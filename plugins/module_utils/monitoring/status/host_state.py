@@ -14,7 +14,7 @@ from ...host.kernel import reboot, watchdog
 from ...host.process import run
 from ...host.progress import progress_file
 from ...host.progress.estimate import progress_to_dict
-from . import host_inspection, unfinished_operations
+from . import host_inspection, run_history, unfinished_operations
 
 # The fencing agent keeps this file while it runs with a primary lease.
 LEASE_STATUS = "/run/patroni-fencing/status.json"
@@ -44,6 +44,7 @@ def gather_host_state(options: Mapping[str, Any]) -> dict[str, Any]:
         "records": {
             name: read_text(path) for name, path in unfinished_operations.RECORDS.items() if os.path.exists(path)
         },
+        "runs": run_history.parse_journal(run(*run_history.COMMAND, check=False)[1]),
         "work": [progress_to_dict(work) for work in progress_file.list_running_operations()],
     }
 

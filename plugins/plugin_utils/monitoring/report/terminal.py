@@ -11,6 +11,7 @@ from typing import Any
 
 from ....module_utils.formatting import format_count, format_size
 from ....module_utils.health import FAILOVER_HOSTS
+from ....module_utils.monitoring.status import run_history
 from ....module_utils.monitoring.status.cluster_status import collapse_whitespace
 from . import performance
 
@@ -36,6 +37,7 @@ def render_status(model: StatusData) -> list[str]:
         _format_pgbouncer_section(model["pools"]),
         _format_valkey_section(model["valkey"]),
         _format_backups(model.get("backup") or []),
+        _format_recent_runs(model.get("runs") or []),
         *map(_format_performance_table, performance.build_tables(model)),
     ]
     lines: list[str] = []
@@ -91,6 +93,11 @@ def _format_running_operations(hosts: Sequence[StatusData]) -> list[str]:
     """List running operations, including those whose playbook has exited."""
     lines = [f"  {host['name']}: {work['text']}" for host in hosts for work in host["work"]]
     return ["IN PROGRESS", *lines] if lines else []
+
+
+def _format_recent_runs(runs: Sequence[StatusData]) -> list[str]:
+    rows = ([run[name] or None for name in run_history.FIELDS] for run in runs)
+    return ["RECENT CHANGES", *format_table(run_history.FIELDS, rows)] if runs else []
 
 
 def _format_hosts(hosts: Sequence[StatusData]) -> list[str]:

@@ -49,5 +49,5 @@ def run(context: Context) -> Procedure:
 
     context = yield Stage("finish")
     yield steps.finish_clone(work.to_finish, {"restore": asdict(work.state)})
-    applications = f"Passwords and the CA are in {context.plan['secrets_dir']}."
+    applications = "Export the clone's passwords and certificates with endpoints.yml or secrets.yml."
     yield OperatorMessage({"postgresql": f"{clone.source} as of {recovery_point}", "applications": applications})

@@ -37,13 +37,11 @@ def run(context: Context) -> Procedure:
     )
     needs_postgresql, needs_valkey = "postgresql" not in record, bool(has_valkey_backups) and "valkey" not in record
     backup_host = select_backup_host(context.groups, ())
-    (kit,) = (yield steps.restore_passphrases(context.hosts[:1])).values()
-    has_passphrases = not (is_preview and kit["changed"])
 
     context = yield Stage(
         "check_backups", {"skip_rules": _list_skipped_preflight_rules(bool(earlier), bool(with_data["etcd"]))}
     )
-    if needs_postgresql and has_passphrases:
+    if needs_postgresql:
         arguments = steps.build_restore_preview_args(context.plan, options, [probes[name] for name in members])
         previews = yield steps.preview_restore(
             list(dict.fromkeys([members[0], *context.list_group_hosts("backup")])), arguments
@@ -54,7 +52,7 @@ def run(context: Context) -> Procedure:
                 yield OperatorMessage(preview["summary"])
 
     pauses_backups = (needs_postgresql or needs_valkey) and not is_preview
-    context = yield Stage("begin", {"has_passphrases": has_passphrases, "pauses_backups": pauses_backups})
+    context = yield Stage("begin", {"pauses_backups": pauses_backups})
     if needs_valkey and "valkey_backup" not in record and not is_preview:
         for result in (yield steps.fetch_valkey_backup(backup_host)).values():
             if "output" in result:
@@ -83,7 +81,7 @@ def run(context: Context) -> Procedure:
         raise OperationError(f"The recovery failed on {failed}", "Fix the error above, then rerun the playbook")
     if not is_preview:
         yield restore_steps.mark_restore_finished(members, {"restore": record["postgresql"]["restore"]})
-        report = _summarize_recovery(record, bool(work and work.to_restore), context.plan["secrets_dir"])
+        report = _summarize_recovery(record, bool(work and work.to_restore))
         engines = (f"PostgreSQL was recovered to {report['postgresql']}.", f"Valkey: {report['valkey']}.")
         yield OperatorMessage(report, summary=join_sentences(*engines, *report["warnings"], report["applications"]))
     yield steps.delete_recovery_record(context.hosts)
@@ -108,12 +106,11 @@ def _save_recovery_record(context: Context, record: Values) -> Step:
     return steps.save_recovery_record(sorted(context.list_play_hosts("postgresql", "valkey")), record)
 
 
-def _summarize_recovery(record: Values, has_restored: bool, secrets_dir: str) -> Values:
+def _summarize_recovery(record: Values, has_restored: bool) -> Values:
     note = "" if has_restored else ". Restored by an earlier run; this run kept the current data"
     return {
         "postgresql": f"{record['postgresql']['point']}{note}",
         "valkey": record.get("valkey", "not restored"),
         "warnings": record.get("valkey_backup", {}).get("warnings", []),
-        "applications": f"Passwords and certificates are in {secrets_dir}. If you recovered without that directory, they have been"
-        " regenerated. Run endpoints.yml and update your applications.",
+        "applications": "Applications keep their passwords and certificates. If addresses have changed, run endpoints.yml.",
     }

@@ -12,12 +12,6 @@ from ..restore_postgresql.steps import build_recovery_target
 RECORD_PATH = "/etc/holdfast/recovery.json"
 
 
-@step("Restore the backup passphrases")
-def restore_passphrases(host: StepHost) -> Tasks:
-    """Copy them from the recovery kit to the secrets directory."""
-    yield Task("_recovery_kit", {"action": "restore", "path": host.options["recovery_kit"]})
-
-
 def build_restore_preview_args(member_plan: Values, options: Values, probes: list[Values]) -> dict[str, Any]:
     """Return the arguments for previewing the restore on any host. probes are those of the PostgreSQL hosts."""
     settings = member_plan["patroni"]["restore_options"]

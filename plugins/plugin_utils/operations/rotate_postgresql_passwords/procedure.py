@@ -34,7 +34,7 @@ def run(context: Context) -> Procedure:
             return
         if not context.check_mode:
             yield apply_roles("Switch Patroni to the temporary etcd user", members, "patroni/configure")
-        yield change_secret_files("Activate the new passwords on the controller", members, "patroni", "switch")
+        yield change_secret_files("Activate the new passwords in the secret store", members, "patroni", "switch")
         yield steps.reconcile_etcd_users("Change the etcd user passwords", etcd)
         yield from _change_postgresql_passwords(members, context.list_play_hosts("balancer"))
         yield update_backup_credentials(context)

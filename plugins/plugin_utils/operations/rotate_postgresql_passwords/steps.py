@@ -10,7 +10,7 @@ from ..framework import Step, StepHost, Task, Tasks, step
 
 
 def reconcile_etcd_users(name: str, hosts: Sequence[str], **overrides: Any) -> Step:
-    """Return the step that gives etcd the users and passwords that follow from the files in the secrets directory."""
+    """Return the step that gives etcd the users and passwords that follow from the files in the secret store."""
 
     def list_tasks(host: StepHost) -> Tasks:
         etcd = host.plan["etcd"]

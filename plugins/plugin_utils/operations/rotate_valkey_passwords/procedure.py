@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
 """The order of the steps of rotate_passwords.yml for Valkey. No I/O.
 
-The servers accept every password that is in the secrets directory, so the rotation can be interrupted between any two steps.
+The servers accept every password that is in the secret store, so the rotation can be interrupted between any two steps.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ def run(context: Context) -> Procedure:
     if context.groups.get("__left_out"):
         yield warn_of_postponed_rotation(context, "Valkey")
         return
-    yield change_secret_files("Activate the new passwords on the controller", hosts, "valkey", "switch")
+    yield change_secret_files("Activate the new passwords in the secret store", hosts, "valkey", "switch")
     yield apply_roles(
         "Switch the replicas and the rebalancing service to the new password",
         hosts,

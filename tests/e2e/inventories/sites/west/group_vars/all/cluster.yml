@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Both sites use one secrets directory, so they share passwords and the CA.
+cluster_secrets_dir: "{{ lab_dir }}/west"
 cluster_name: west
 preflight_skip_rules: [etcd_single]
 patroni_memory: 512
