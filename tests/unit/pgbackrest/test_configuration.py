@@ -4,7 +4,9 @@
 from __future__ import annotations
 
 import configparser
+from typing import Any
 
+import pytest
 from support import plans
 
 
@@ -16,3 +18,13 @@ def test_commands_that_resolve_paths_locally_get_the_path_on_the_backup_host() -
     for command in ("repo-get", "repo-ls", "repo-put"):
         assert config[f"global:{command}"]["repo1-path"] == "/srv/backups"
     assert "repo1-path" not in config["global"]
+
+
+@pytest.mark.parametrize(
+    ("own", "shared", "days"),
+    [({}, {}, 365), ({"options": {"retention-history": 30}}, {}, 30), ({}, {"repo1-retention-history": 0}, 0)],
+)
+def test_backup_history_retention_is_set_once(own: dict[str, Any], shared: dict[str, int], days: int) -> None:
+    repositories = [{"name": "main", "type": "disk", "encrypt": False, **own}]
+    text = plans.render("pgbackrest/pgbackrest.conf", pgbackrest_repositories=repositories, pgbackrest_options=shared)
+    assert [line for line in text.splitlines() if "retention-history" in line] == [f"repo1-retention-history={days}"]
