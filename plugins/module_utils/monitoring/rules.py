@@ -116,6 +116,8 @@ RULES_BY_COMPONENT = {
         Rule("slot_retained_wal", EITHER, "postgresql", "disk-full", "Every slot retains less than 1 GiB (8 GiB) of WAL."),
         Rule("wal_retention_space", WARNING, "member", "disk-full",
              "The WAL that `max_slot_wal_keep_size` and `max_wal_size` allow fits into the free disk space."),
+        Rule("data_retained", WARNING, "member", "disk-full",
+             "No data from before a restore or a major upgrade has been kept for 30 days."),
         Rule("archiving", CRITICAL, "postgresql", "archiving", "The last attempt to archive WAL succeeded."),
         Rule("archive_override", CRITICAL, "postgresql", "archiving", "The archive settings are not overridden with `ALTER SYSTEM`."),
         Rule("archiving_off", INFO, "postgresql", "", "`archive_mode` is on."),
@@ -131,6 +133,7 @@ RULES_BY_COMPONENT = {
              "There are no unlogged tables, which lose their contents when the primary changes."),
         Rule("replica_identity", WARNING, "member", "drift", "Every published table has a replica identity."),
         Rule("collation_version", WARNING, "member", "drift", "No index was built with an outdated collation version."),
+        Rule("password_expiry", WARNING, "member", "drift", "No user's password expires within the next 30 days."),
         Rule("undeclared_logins", INFO, "member", "", "Only declared users can log in."),
     ),
     "etcd": (

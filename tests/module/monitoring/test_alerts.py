@@ -61,6 +61,8 @@ CAUSES: dict[str, list[Series]] = {
     "PostgreSQLRestarted": [("patroni_postmaster_start_time", 1, "1+1"), ("patroni_postgres_running", 1, 1)],
     "PostgreSQLSettingDrift": name_finding_series("setting_drift", "warning"),
     "PostgreSQLTablesAtRisk": name_finding_series("unlogged_tables", "warning"),
+    "PostgreSQLPasswordExpiring": name_finding_series("password_expiry", "warning"),
+    "PostgreSQLOldDataRetained": name_finding_series("data_retained", "warning"),
     "ValkeyRejectsWrites": name_finding_series("writes_rejected"),
     "ValkeyPrimaryUnavailable": name_finding_series("primary_missing"),
     "ValkeySentinelUnhealthy": name_finding_series("sentinel_unhealthy", "warning"),

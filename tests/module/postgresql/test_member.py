@@ -58,3 +58,14 @@ def test_undeclared_logins_and_tables_at_risk_are_reported(cluster) -> None:
     }
     cluster.primary.query("DROP DATABASE risky WITH (FORCE)")
     cluster.primary.query("DROP USER declared, guest")
+
+
+def test_only_a_password_that_is_about_to_expire_is_reported(cluster) -> None:
+    ends = {"soon": "29 days", "later": "31 days", "expired": "-1 day", "restorer": "1 hour"}
+    for name, interval in ends.items():
+        cluster.primary.query(
+            f"DO $$ BEGIN EXECUTE format('CREATE USER {name} VALID UNTIL %L', now() + interval '{interval}'); END $$"
+        )
+    found = check_server(cluster, users=list(ends))
+    cluster.primary.query(f"DROP USER {', '.join(ends)}")
+    assert found == {"password_expiry": "passwords that expire within 30 days: soon"}

@@ -4,8 +4,11 @@
 from __future__ import annotations
 
 import contextlib
+import glob
 import json
+import os
 import shutil
+import time
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
@@ -14,11 +17,13 @@ from ... import reserved_users
 from ...errors import OperationError
 from ...formatting import format_size
 from ...health import Finding
+from ...host.files.content import read_text
 from ...postgresql import logical_slots
 from ...postgresql.admin_session import DATABASES, LOGIN_OPTIONS, connect_local
 from ...postgresql.client import Connection, SqlError
 from ...postgresql.schema_privileges import NO_REPLICA_IDENTITY
 from ...postgresql.settings import SettingDefinition, normalize_value
+from ...postgresql_upgrade import stages
 from ...postgresql_upgrade.queries import COLLATED_OBJECTS
 
 ARGUMENTS: dict[str, Any] = {
@@ -57,6 +62,12 @@ SELECT 1 FROM pg_collation WHERE CASE WHEN oid IN (
 WAL_LIMITS = """
 SELECT current_setting('data_directory') || '/pg_wal', pg_size_bytes(current_setting('max_wal_size')),
        pg_size_bytes(current_setting('max_slot_wal_keep_size')), (SELECT sum(size)::bigint FROM pg_ls_waldir())"""
+# A password that has already expired is left out, because that is a common way to lock a user.
+LOGINS = """
+SELECT rolname, coalesce(rolvaliduntil BETWEEN now() AND now() + interval '30 days', false) AS is_expiring
+FROM pg_roles WHERE rolcanlogin"""
+UPGRADE_RECORD = "/var/lib/holdfast/upgrade/state.json"
+RETAINED_DAYS = 30
 MAX_LISTED = 20
 TUNING_FILE = "/etc/holdfast/tuning.json"
 TUNED_PARAMETERS = """
@@ -75,13 +86,15 @@ def check_local_server(options: Mapping[str, Any]) -> list[Finding]:
         # The sandbox of holdfast-metrics hides a data directory in /home.
         with contextlib.suppress(FileNotFoundError, PermissionError):
             findings += check_wal_retention_space(options["name"], shutil.disk_usage(directory).free, *sizes)
+            findings += check_retained_data(options["name"], os.path.dirname(directory), UPGRADE_RECORD, time.time())
         if connection.fetch_value("SELECT pg_is_in_recovery()"):
             return findings
         if options["slots"]:
             findings += logical_slots.check_recreated_slots(connection, options["name"], options["slots"])
-        logins = {row["rolname"] for row in connection.query("SELECT rolname FROM pg_roles WHERE rolcanlogin")}
+        logins = dict(connection.fetch_rows(LOGINS))
         databases = connection.fetch_column(DATABASES)
-    if undeclared := sorted(logins - {*options["users"], *reserved_users.POSTGRESQL}):
+    findings += check_password_expiry(logins)
+    if undeclared := sorted(logins.keys() - {*options["users"], *reserved_users.POSTGRESQL}):
         remedy = "Add the users to patroni_users, or declare them with `state: absent` to remove them."
         found = f"{_join_first_names(undeclared)} can log in"
         findings.append(Finding("undeclared_logins", "info", "PostgreSQL", found, "declared users", remedy))
@@ -156,6 +169,39 @@ def check_wal_retention_space(member: str, free: int, wal_limit: int, slot_limit
         found = f"a stalled replication slot lets pg_wal grow {growth}"
         remedy = "Expand the disk, or lower max_slot_wal_keep_size and max_wal_size in patroni_parameters."
         yield Finding("wal_retention_space", "warning", member, found, f"{format_size(free)}, the free space", remedy)
+
+
+def check_retained_data(member: str, data_dir: str, upgrade_record: str, now: float) -> Iterator[Finding]:
+    """Yield a finding for each kind of old data that has been kept for a rollback for too long. Raises OSError.
+
+    The age is that of the inode change, because a restore renames the directory and leaves its modification time unchanged.
+    """
+    kept = {
+        "restore_postgresql.yml with restore_action=cleanup": glob.glob(f"{glob.escape(data_dir)}.before-*"),
+        "upgrade_postgresql.yml with upgrade_action=cleanup": [upgrade_record] if _is_upgraded(upgrade_record) else [],
+    }
+    for command, paths in kept.items():
+        if ages := [age for path in paths if (age := (now - os.stat(path).st_ctime) // 86_400) >= RETAINED_DAYS]:
+            found = f"old data has been kept for {max(ages):.0f} days"
+            remedy = f"If you no longer need to roll back, run {command}."
+            yield Finding("data_retained", "warning", member, found, f"less than {RETAINED_DAYS} days", remedy)
+
+
+def _is_upgraded(record: str) -> bool:
+    """Return whether an upgrade has finished. Its cleanup deletes the record, and operation_unfinished reports a damaged one."""
+    try:
+        return stages.has_reached_stage(json.loads(read_text(record) or "{}"), stages.DONE)
+    except (ValueError, TypeError, KeyError):
+        return False
+
+
+def check_password_expiry(logins: Mapping[str, bool]) -> Iterator[Finding]:
+    """Yield a finding if passwords expire soon. `logins` is the result of LOGINS."""
+    # Operations create internal users with short-lived passwords.
+    if names := sorted(name for name in logins.keys() - reserved_users.POSTGRESQL if logins[name]):
+        found = f"passwords that expire within 30 days: {_join_first_names(names)}"
+        remedy = "Set a later `expires` in patroni_users and run site.yml, or run ALTER ROLE ... VALID UNTIL for an undeclared user."
+        yield Finding("password_expiry", "warning", "PostgreSQL", found, "a later expiration time", remedy)
 
 
 def _check_table_health(connection: Connection, where: str) -> Iterator[Finding]:
