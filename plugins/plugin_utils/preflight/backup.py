@@ -158,6 +158,22 @@ def check_object_locks(cluster: Cluster) -> Iterator[Problem]:
                     )
 
 
+@rule("backup_unbounded")
+def check_offsite_retention(cluster: Cluster) -> Iterator[Problem]:
+    """Warn about off-site targets whose copies never expire."""
+    for host in _list_backup_job_hosts(cluster):
+        for subject, entry in _list_destinations(host, "backup_offsite"):
+            if not entry.get("retention"):
+                yield Problem(
+                    hosts=(host.name,),
+                    subject=f"{subject}.retention",
+                    found="no retention, so the bucket grows without limit",
+                    allowed="a retention policy in the format of backup_retention",
+                    remedy="Set retention. To keep every copy, add backup_unbounded to preflight_skip_rules.",
+                    warning=True,
+                )
+
+
 @rule("backup_single_copy")
 def check_backups_leave_the_host(cluster: Cluster) -> Iterator[Problem]:
     """Warn if the only copy of the backups is on a host that also holds the data."""

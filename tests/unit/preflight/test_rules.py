@@ -734,6 +734,13 @@ def test_unlocked_object_store_causes_a_warning(sample, locked):
     assert ("backup_offsite[0].locked" in warnings) is not locked
 
 
+@pytest.mark.parametrize("retention", [{}, {"logical": {"monthly": 12}}])
+def test_offsite_target_without_retention_causes_a_warning(sample, retention):
+    place = {"name": "far", "type": "s3", "bucket": "b", "retention": retention}
+    warnings = [item.rule for item in sample.variables(backup_offsite=[place]).verdict().warnings]
+    assert ("backup_unbounded" in warnings) is not bool(retention)
+
+
 @pytest.mark.parametrize(
     ("endpoint", "refused"),
     [
