@@ -6,6 +6,7 @@ from __future__ import annotations
 import json
 import os
 import re
+import shutil
 import subprocess
 import sys
 import tarfile
@@ -176,6 +177,21 @@ def test_execution_environments_get_what_the_controller_needs(installed: Path, e
     # The Kubernetes jobs run the Valkey modules inside the execution environment.
     assert named == {"cryptography", "valkey"}
     assert any(entry.startswith("openssh-client ") for entry in found["system"])
+
+
+def test_ansible_builder_accepts_the_example_definition(tarball: Path, tmp_path: Path) -> None:
+    for source in (ROOT / "examples/automation/execution-environment.yml", tarball):
+        shutil.copy(source, tmp_path)
+    run("ansible-builder", "create", cwd=tmp_path)
+    # The recipe installs the collection from the directory into which it has copied the tarball.
+    recipe = next((tmp_path / "context").glob("*file")).read_text()
+    assert (
+        recipe.index("COPY _build/collections /build\n")
+        < recipe.index("WORKDIR /build")
+        < recipe.index("collection install")
+    )
+    (wanted,) = read_yaml(tmp_path / "context/_build/requirements.yml")["collections"]
+    assert (tmp_path / "context/_build/collections" / wanted["name"]).is_file()
 
 
 def test_dependencies_are_those_in_use() -> None:
