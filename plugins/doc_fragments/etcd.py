@@ -23,6 +23,12 @@ options:
   password:
     description: Password for O(username).
     type: str
+  previous_passwords:
+    description: Passwords to try if O(password) is rejected, because a new one may not have been applied yet.
+    type: list
+    elements: str
+    default: []
+    version_added: 0.4.0
   ca_cert:
     description: Path to the CA bundle used to verify the member certificates.
     type: path

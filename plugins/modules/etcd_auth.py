@@ -120,7 +120,6 @@ from ..module_utils.etcd.auth import ROOT, AuthState, parse_users, plan_auth_cha
 from ..module_utils.etcd.client import (
     WRONG_PASSWORD,
     EtcdClient,
-    EtcdConnectionOptions,
     EtcdError,
     UnreachableError,
     build_argument_spec,
@@ -130,30 +129,16 @@ from ..module_utils.etcd.client import (
 from ..module_utils.etcd.observe import read_auth_state
 
 
-def connect_as_root(connection: EtcdConnectionOptions, passwords: list[str]) -> EtcdClient:
-    """Return a client using the first root password that etcd accepts. Raises EtcdError."""
-    for password in passwords[:-1]:
-        client = EtcdClient(dataclasses.replace(connection, password=password))
-        try:
-            client.log_in()
-        except EtcdError as error:
-            if WRONG_PASSWORD not in error.message:
-                raise
-        else:
-            return client
-    return EtcdClient(dataclasses.replace(connection, password=passwords[-1]))
-
-
 def reconcile_users(module: AnsibleModule) -> dict[str, object]:
     """Plan, apply and verify the changes, then return the module result."""
     params = module.params
     users = parse_users(params["users"])
     connection = parse_connection_options(params | {"username": ROOT, "password": params["root_password"]})
     root_password, absent = params["root_password"], params["absent_users"]
-    passwords = [root_password, *params["previous_root_passwords"]]
+    previous = (*params["previous_root_passwords"], *params["previous_passwords"])
     try:
         wait_timeout = 0 if module.check_mode else params["wait_timeout"]
-        client = retry_transient_errors(lambda: connect_as_root(connection, passwords), wait_timeout)
+        client = EtcdClient(dataclasses.replace(connection, previous_passwords=previous))
         state = retry_transient_errors(lambda: read_auth_state(client, users, root_password, absent), wait_timeout)
     except UnreachableError:
         if not module.check_mode:
@@ -163,7 +148,7 @@ def reconcile_users(module: AnsibleModule) -> dict[str, object]:
     if steps and not module.check_mode:
         for step in steps:
             client.send_request(step.path, dict(step.body))
-        client = connect_as_root(connection, [root_password])
+        client = EtcdClient(dataclasses.replace(connection, previous_passwords=()))
         after = retry_transient_errors(
             lambda: read_auth_state(client, users, root_password, absent), params["wait_timeout"]
         )

@@ -53,7 +53,7 @@ class UnreachableError(EtcdError):
 
 @dataclass(frozen=True)
 class EtcdConnectionOptions:
-    """Connection parameters. timeout is in seconds per request."""
+    """Connection parameters. timeout is in seconds per request. previous_passwords are tried if the password is rejected."""
 
     endpoints: tuple[str, ...]
     ca_cert: str
@@ -61,6 +61,7 @@ class EtcdConnectionOptions:
     username: str | None = None
     password: str | None = None
     timeout: float = 5.0
+    previous_passwords: tuple[str, ...] = ()
 
 
 def build_argument_spec() -> dict[str, dict]:
@@ -69,6 +70,7 @@ def build_argument_spec() -> dict[str, dict]:
         "endpoints": {"type": "list", "elements": "str", "required": True},
         "username": {"type": "str"},
         "password": {"type": "str", "no_log": True},
+        "previous_passwords": {"type": "list", "elements": "str", "default": [], "no_log": True},
         "ca_cert": {"type": "path", "required": True},
         "client_cert": {"type": "path", "required": True},
         "timeout": {"type": "float", "default": 5},
@@ -84,6 +86,7 @@ def parse_connection_options(params: dict) -> EtcdConnectionOptions:
         username=params["username"],
         password=params["password"],
         timeout=params["timeout"],
+        previous_passwords=tuple(params.get("previous_passwords", ())),
     )
 
 
@@ -106,13 +109,16 @@ class EtcdClient:
 
     def log_in(self) -> bool:
         """Authenticate as the connection's user and return whether authentication is enabled. Raises EtcdError."""
-        try:
-            self._token = self.fetch_token(self._connection.username or "", self._connection.password or "")
-        except EtcdError as error:
-            if AUTH_OFF in error.message:
-                return False
-            raise
-        return True
+        untried = [self._connection.password or "", *self._connection.previous_passwords]
+        while True:
+            try:
+                self._token = self.fetch_token(self._connection.username or "", untried.pop(0))
+                return True
+            except EtcdError as error:
+                if AUTH_OFF in error.message:
+                    return False
+                if WRONG_PASSWORD not in error.message or not untried:
+                    raise
 
     def fetch_token(self, name: str, password: str) -> str:
         """Return a token for a user. Raises EtcdError with WRONG_PASSWORD or AUTH_OFF in its message."""

@@ -35,7 +35,12 @@ def build_patroni_credentials() -> Section:
 def build_plan_section(cluster: Cluster, host: ClusterHost) -> Section:
     """Return the section. Non-members get only the connection options."""
     settings = host.settings
-    common: Section = {"connection": build_connection_options(cluster, host)}
+    # One of these is in force after an interrupted rotation, and until the role has applied a new value from the inventory.
+    previous = [
+        secrets.build_variable_ref("etcd_previous_root_passwords"),
+        secrets.build_existing_secrets_ref("etcd_root.previous"),
+    ]
+    common: Section = {"connection": {**build_connection_options(cluster, host), "previous_passwords": previous}}
     if not host.is_in_group("etcd"):
         return common
     endpoints = cluster.list_member_urls(host, "etcd", "etcd_client")
@@ -64,11 +69,6 @@ def build_plan_section(cluster: Cluster, host: ClusterHost) -> Section:
         "required_peer_name": settings.etcd_peer_name if settings.tls_provider == "own" else ETCD_PEER_NAME,
         "access": {
             "root_password": secrets.build_password_ref("etcd_root"),
-            # An interrupted rotation can leave one of these in force.
-            "previous_root_passwords": [
-                secrets.build_variable_ref("etcd_previous_root_passwords"),
-                secrets.build_existing_secrets_ref("etcd_root.previous"),
-            ],
             "users": secrets.build_if_exists_ref([NEXT_PASSWORD], [users, *rotating], users),
             "absent_users": secrets.build_if_exists_ref([NEXT_PASSWORD, "etcd_patroni.previous"], [], [ROTATING_USER]),
         },

@@ -36,7 +36,7 @@ class Hosts(PasswordSimulation):
 
     def etcd_auth(self, host: str, arguments: Values) -> None:
         options = self.resolve(arguments)
-        assert self.etcd_users["root"] in (options["root_password"], *options["previous_root_passwords"])
+        assert self.etcd_users["root"] in (options["root_password"], *options["previous_passwords"])
         if not self.check_mode:
             self.etcd_users["root"] = options["root_password"]
             self.allow_interruption()
