@@ -22,7 +22,7 @@ FIRST, SECOND = "FirstValueOfAnImportedSecret0001", "SecondValueOfAnImportedSecr
 
 
 def write_secrets(directory: Path, **values: str) -> Path:
-    directory.mkdir(mode=0o700, exist_ok=True)
+    directory.mkdir(mode=0o700, parents=True, exist_ok=True)
     for name, value in values.items():
         (directory / name).write_text(f"{value}\n")
     return directory
