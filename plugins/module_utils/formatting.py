@@ -3,6 +3,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection, Iterable
+
 MINUTE, HOUR, DAY = 60, 3600, 86_400
 
 
@@ -31,3 +33,12 @@ def format_duration(seconds: float) -> str:
         if count or parts:
             parts.append((count, name))
     return " ".join(f"{count} {name}" for count, name in parts[:2] if count) or "0 s"
+
+
+def list_unaccepted_obstacles(obstacles: Iterable[tuple[str, str]], accepted: Collection[str]) -> list[str]:
+    """Return a sentence for each obstacle to an import that import_accept does not list.
+
+    An obstacle is the value that overrides it, or an empty string if none does, and a message that ends with the remedy.
+    """
+    unaccepted = ((name, message) for name, message in obstacles if name not in accepted)
+    return [f"{message}, or add {name} to import_accept." if name else f"{message}." for name, message in unaccepted]

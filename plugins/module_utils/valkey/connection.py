@@ -15,6 +15,7 @@ from dataclasses import dataclass, field, fields
 from typing import Any
 
 from ..errors import OperationError
+from .protocol import decode_reply
 from .topology import ClusterView, Endpoint, parse_cluster_nodes
 
 library: Any = None
@@ -80,6 +81,7 @@ class ConnectionOptions:
 
     server_name: the name to verify certificates against instead of the address. timeout: connect and read timeout in seconds.
     sentinel_port: the port of the Sentinel on each server's host in replication mode, and 0 in cluster mode.
+    ca_data: PEM certificates to trust, as an alternative to the file ca_cert.
     """
 
     username: str | None = None
@@ -91,6 +93,7 @@ class ConnectionOptions:
     server_name: str | None = None
     timeout: float = 10.0
     sentinel_port: int = 0
+    ca_data: str | None = None
 
     @property
     def credentials(self) -> tuple[str, ...]:
@@ -215,15 +218,6 @@ def raise_on_error(reply: Any) -> Any:
     return reply
 
 
-def decode_reply(reply: Any) -> Any:
-    """Decode a reply recursively, preserving invalid UTF-8 bytes as surrogates."""
-    if isinstance(reply, bytes):
-        return reply.decode("utf-8", "surrogateescape")
-    if isinstance(reply, list):
-        return [decode_reply(item) for item in reply]
-    return reply
-
-
 def _create_connection(endpoint: Endpoint, options: ConnectionOptions) -> Any:
     base: Any = library.connection.Connection
 
@@ -245,7 +239,7 @@ def _create_connection(endpoint: Endpoint, options: ConnectionOptions) -> Any:
 
 def start_tls(plain: socket.socket, address: str, options: ConnectionOptions) -> ssl.SSLSocket:
     """Perform the TLS handshake on a socket that is connected to address. Raises OSError."""
-    context = ssl.create_default_context(cafile=options.ca_cert)
+    context = ssl.create_default_context(cafile=options.ca_cert, cadata=options.ca_data)
     if options.client_cert:
         context.load_cert_chain(options.client_cert, options.client_key)
     return context.wrap_socket(plain, server_hostname=options.server_name or address)

@@ -283,7 +283,7 @@ def parse_info(text: str) -> dict[str, str]:
     return dict(line.split(":", 1) for line in lines if ":" in line and not line.startswith("#"))
 
 
-def parse_pairs(reply: Sequence[Any] | Mapping[str, Any]) -> dict[str, Any]:
+def parse_pairs(reply: Sequence[Any] | Mapping[Any, Any]) -> dict[Any, Any]:
     """Convert a map or a flat list of names and values, such as a CONFIG GET reply, to a dict."""
     return dict(reply if isinstance(reply, Mapping) else zip(reply[::2], reply[1::2], strict=True))
 

@@ -3,7 +3,6 @@
 
 It needs neither a certificate nor a client library, so it works with expired certificates and before other packages are
 installed. Only root and the Valkey user can access the socket, but the server still requires a password.
-Protocol: https://valkey.io/topics/protocol/ (RESP2).
 """
 
 from __future__ import annotations
@@ -14,6 +13,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from ...errors import OperationError
+from ..protocol import decode_reply, encode_command, read_reply
 from ..topology import parse_info
 
 
@@ -56,28 +56,11 @@ class SocketClient:
 
     def run_command(self, *words: str) -> Any:
         """Run one command and return its reply as a str, int, None or list. Raises OperationError, OSError."""
-        encoded = [word.encode() for word in words]
-        frames = [b"$%d\r\n%s\r\n" % (len(word), word) for word in encoded]
-        self._socket.sendall(b"*%d\r\n%s" % (len(frames), b"".join(frames)))
-        return self._read_reply()
+        self._socket.sendall(encode_command(words))
+        if isinstance(reply := read_reply(self._stream), OperationError):
+            raise reply
+        return decode_reply(reply)
 
     def query_info(self, section: str) -> dict[str, str]:
         """Return one section of INFO."""
         return parse_info(self.run_command("INFO", section))
-
-    def _read_reply(self) -> Any:
-        line = self._stream.readline()
-        if not line.endswith(b"\r\n"):
-            raise ConnectionResetError("the server closed the connection")
-        kind, rest = line[:1], line[1:-2].decode()
-        if kind == b"+":
-            return rest
-        if kind == b"-":
-            raise OperationError(rest)
-        if kind == b":":
-            return int(rest)
-        if kind == b"$":
-            return None if int(rest) < 0 else self._stream.read(int(rest) + 2)[:-2].decode()
-        if kind == b"*":
-            return [self._read_reply() for _item in range(int(rest))]
-        raise ConnectionError(f"invalid RESP2 reply from the server: {line[:40]!r}")
