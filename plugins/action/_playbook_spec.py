@@ -159,7 +159,7 @@ class ActionModule(ActionBase):
     def _get_option_or_default(name, option, hosts):
         """Return the value of an option, or its default if no host sets it. Raises OperationError."""
         found = get_values_by_host(name, hosts)
-        value = values.require_same_on_all_hosts(name, found) if found else None
+        value = values.require_same_on_all_hosts(name, found, is_secret=bool(option.get("no_log"))) if found else None
         if option.get("required") and value in (None, ""):
             summary = option["description"].partition(".")[0]
             raise OperationError(f"{name} is required", f"Set it to the {summary[0].lower()}{summary[1:]}")

@@ -22,9 +22,12 @@ Option = Mapping[str, Any]
 
 def parse_option(name: str, value: Any, option: Option) -> Any:
     """Convert a playbook variable like convert_option(), and validate its text. Raises OperationError. No error includes a secret."""
-    converted = convert_option(name, value, option)
-    # In the converted value, references have replaced the secrets.
-    given = {key: value[key] for key in converted} if _list_secret_keys(option) else converted
+    # In the converted value, references replace the secrets.
+    if option.get("no_log"):
+        given, converted = value, secrets.build_variable_ref(name) if value else ""
+    else:
+        converted = convert_option(name, value, option)
+        given = {key: value[key] for key in converted} if _list_secret_keys(option) else converted
     is_set = name in OPTIONS and given != option.get("default")
     if is_set and (violations := [str(one) for one in find_violations(name, given, OPTIONS[name])]):
         raise AggregateError(violations)
@@ -98,10 +101,10 @@ def describe_allowed_values(option: Option) -> str:
     return text
 
 
-def require_same_on_all_hosts(name: str, by_host: Mapping[str, Any]) -> Any:
+def require_same_on_all_hosts(name: str, by_host: Mapping[str, Any], *, is_secret: bool = False) -> Any:
     """Return the option value shared by all hosts in the run.
 
-    Raises OperationError if the value differs between hosts.
+    Raises OperationError if the value differs between hosts. It quotes neither a secret nor a mapping, which may contain one.
     """
     found: list[tuple[str, Any]] = []
     for host, value in by_host.items():
@@ -109,7 +112,8 @@ def require_same_on_all_hosts(name: str, by_host: Mapping[str, Any]) -> Any:
             found.append((host, value))
     if len(found) > 1:
         reported = ", ".join(
-            f"{'a distinct mapping' if isinstance(value, Mapping) else repr(value)} on {host}" for host, value in found
+            f"{'a distinct value' if is_secret or isinstance(value, Mapping) else repr(value)} on {host}"
+            for host, value in found
         )
         raise OperationError(f"{name} is {reported}. Set the same value for all hosts")
     return found[0][1]
