@@ -5,7 +5,8 @@
 # Uses pg_upgrade in place if possible, and logical replication otherwise or with `-e upgrade_method=logical`.
 # `-e upgrade_action=copy` builds the logical copy and leaves the cutover for a later run.
 # `-e upgrade_action=rehearse` tests the upgrade on the backup host using the latest backup. This is required before an in-place upgrade.
-# `-e upgrade_action=rollback` rolls back, provided that clients have not written to the new version.
+# `-e upgrade_action=rollback` rolls back, provided that clients have not written to the new version, or the upgrade used
+# `-e upgrade_reverse=true`.
 # `-e upgrade_action=cleanup` deletes the old data.
 - name: Validate playbook variables
   ansible.builtin.import_playbook: _common/validate.yml

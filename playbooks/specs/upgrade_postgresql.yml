@@ -36,6 +36,12 @@ argument_specs:
         elements: str
         choices: [partitions, rehearsal, schema, slots, unlogged, writes]
         default: []
+      upgrade_reverse:
+        description: >-
+          Whether to replicate changes back to the old version from the cutover until the cleanup, so that a rollback loses no writes.
+          Implies a logical upgrade.
+        type: bool
+        default: false
       upgrade_skip_replica_wait:
         description: Whether to allow writes before a replica is streaming. Until a replica catches up, those writes exist on only one host.
         type: bool

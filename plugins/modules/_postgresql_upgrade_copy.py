@@ -18,7 +18,7 @@ options:
   step:
     description: The step to run. See C(STEPS) in the module. V(verify) must run before V(switch).
     type: str
-    choices: [plan, make, copy, verify, switch, tidy]
+    choices: [plan, make, copy, verify, switch, tidy, outdate, reverse, compare, drain, detach, stop_old, unpublish]
     required: true
   target_port:
     description: Temporary port used by the new servers until cutover.
@@ -49,6 +49,11 @@ options:
       to skip the comparison.
     type: float
     default: 60
+  reverse_address:
+    description: The libpq parameters with which the old version connects to the new one. Without them, O(step=verify) prepares no
+      reverse replication.
+    type: dict
+    default: {}
   wait_timeout:
     description: Maximum number of seconds that O(step=switch) waits for the old primary to stop. Ignored if O(lead) is set.
     type: float
@@ -71,11 +76,13 @@ from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
 
+from ..module_utils.errors import OperationError
 from ..module_utils.pgbouncer.remote_pools import POOLS_OPTION, connect_remote_pools
 from ..module_utils.postgresql_upgrade import stages
 from ..module_utils.postgresql_upgrade.host import UpgradeHost
 from ..module_utils.postgresql_upgrade.logical import planning, prerequisites, queries
 from ..module_utils.postgresql_upgrade.logical.initial_sync import InitialSync
+from ..module_utils.postgresql_upgrade.logical.old_server import OldServer, unpublish_all
 from ..module_utils.postgresql_upgrade.logical.replication_objects import ReplicationObjects
 from ..module_utils.postgresql_upgrade.logical.switchover import LogicalSwitchover, stop_replica_patroni
 from ..module_utils.postgresql_upgrade.logical.target_server import TargetPrimary, TargetServer
@@ -119,15 +126,35 @@ def drop_replication_objects(host: UpgradeHost, _params: Mapping[str, Any]) -> N
     ReplicationObjects(host.old, host.state.get("system", "")).drop_in_all_databases()
 
 
+def try_reverse_replication(host: UpgradeHost, params: Mapping[str, Any]) -> dict[str, str]:
+    """Start the reverse replication, and return any error as `problem`, because the new version still needs its backup. Raises OSError."""
+    try:
+        OldServer(host, params["target_port"]).start_replication(params["reverse_address"])
+    except OperationError as error:
+        return {"problem": str(error)}
+    return {"problem": ""}
+
+
 STEPS: Steps = {
     "plan": report_copy_plan,
     "make": create_target_server,
     "copy": lambda host, params: {"changed": InitialSync(TargetServer(host, params["target_port"])).copy_databases()},
     "verify": lambda host, params: verify_replicated_data(
-        TargetServer(host, params["target_port"]), params["compare_seconds"]
+        TargetServer(host, params["target_port"]), params["compare_seconds"], reverse=bool(params["reverse_address"])
     ),
     "switch": switch_to_copy,
     "tidy": drop_replication_objects,
+    "outdate": lambda host, params: host.save_state(outdated=params["plan"]["slots"]),
+    "reverse": try_reverse_replication,
+    "compare": lambda host, params: OldServer(host, params["target_port"]).compare(
+        params["reverse_address"], params["stall_timeout"]
+    ),
+    "drain": lambda host, params: OldServer(host, params["target_port"]).drain(),
+    "detach": lambda host, params: OldServer(host, params["target_port"]).detach(
+        accepts_loss=stages.ACCEPT_LOST_WRITES in params["accept"]
+    ),
+    "stop_old": lambda host, _params: host.old.stop(),
+    "unpublish": lambda host, _params: unpublish_all(host.new),
 }
 
 
@@ -144,6 +171,7 @@ def main() -> None:
         target_port={"type": "int", "default": 15432},
         source={"type": "dict", "options": source},
         compare_seconds={"type": "float", "default": 60},
+        reverse_address={"type": "dict", "default": {}},
         wait_timeout={"type": "float", "default": 30},
         pools=POOLS_OPTION,
     )

@@ -154,3 +154,44 @@ def test_logical_upgrade_resumes_switches_over_and_rolls_back(lab: Lab) -> None:
     backups.run(lab, *backups.build_job_arguments("drill", engines=["postgresql"]))
     upgrade(lab, upgrade_action="cleanup")
     workload.assert_unchanged(lab)
+
+
+def test_rollback_with_reverse_replication_loses_no_write(lab: Lab) -> None:
+    workload.load_data(lab)
+    upgrades.fill(lab)
+    old, host, slots = (
+        read_server_version(lab),
+        lab.leader(),
+        "SELECT count(*) FROM pg_replication_slots WHERE slot_type = 'logical'",
+    )
+    with Ledger.pooled(lab, pause=0.05) as ledger:
+        upgrade(lab, upgrade_reverse=True)
+        assert read_server_version(lab) > old
+        assert ledger.errors == []
+        lab.play("site")
+        lab.play("switchover")
+        assert f"switchover_candidate={host}" in upgrade(lab, expect="failure", upgrade_action="rollback").failures
+        lab.play("switchover", switchover_candidate=host)
+        lab.sql("UPDATE upgrade_rows SET text = 'changed' WHERE id < 100; CREATE DATABASE later", "orderdb")
+        assert "later were created" in upgrade(lab, expect="failure", upgrade_action="rollback").failures
+        lab.sql("DROP DATABASE later")
+        rows, before = compute_digest(lab), len(ledger.acknowledged)
+        upgrade(lab, upgrade_action="rollback")
+    print(
+        f"{before} transactions before the rollback, {len(ledger.acknowledged)} in total, downtime {ledger.downtime():.0f} s"
+    )
+    assert (read_server_version(lab), compute_digest(lab), ledger.lost()) == (old, rows, [])
+    assert [lab.sql(slots, host=name) for name in lab.hosts] == ["0"] * len(lab.hosts)
+    workload.assert_healthy(lab)
+
+    upgrade(lab, upgrade_reverse=True)
+    upgrade(lab, upgrade_action="cleanup")
+    assert [lab.sql(slots, host=name) for name in lab.hosts] == ["0"] * len(lab.hosts)
+    assert (
+        lab.sql(
+            "SELECT count(*) FROM pg_publication UNION ALL SELECT count(*) FROM pg_roles WHERE rolname ~ 'reverse'",
+            "orderdb",
+        )
+        == "0\n0"
+    )
+    workload.assert_healthy(lab)

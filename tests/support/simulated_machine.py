@@ -6,6 +6,7 @@ Only the programs that the modules start, and the SQL of a logical copy, are sim
 
 from __future__ import annotations
 
+import contextlib
 import os
 import shutil
 from collections.abc import Callable, Sequence
@@ -29,9 +30,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql_up
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql_upgrade import host as upgrade_host
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql_upgrade import server as upgrade_server
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql_upgrade.logical import (
-    planning as copy_planning,
-)
-from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql_upgrade.logical import (
+    old_server,
     queries,
     replication_objects,
     settings,
@@ -39,13 +38,19 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql_up
     target_server,
     verification,
 )
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql_upgrade.logical import (
+    planning as copy_planning,
+)
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql_upgrade.logical.reverse import (
+    ReverseReplication,
+)
 from ansible_collections.holdfast.persistence.plugins.modules import _postgresql_upgrade_copy
 
 from support.simulated_cluster import CONTROL, HOSTS, NEW, OLD, PORT, SEGMENT, Cluster, admits_clients
 
 PLAN = {
     "base": {},
-    "carried": {},
+    "carried": {"max_worker_processes": "8"},
     "moved": [],
     "seconds": 1,
     "databases": 1,
@@ -54,6 +59,7 @@ PLAN = {
     "copying": 1,
     "stop": 1,
 }
+REVERSED_DATABASES = "the databases that are replicated back"
 PLAN_RESULT = make_dataclass("Plan", PLAN)(**PLAN)
 
 
@@ -192,6 +198,7 @@ class Machine:
             "pg_terminate_backend": 0,
             "pg_stat_wal_receiver": sum(one.is_primary for one in peers),
             queries.SIZE: 1,
+            REVERSED_DATABASES: ["orderdb"],
             queries.SUBSCRIBED: ["orderdb"] * cluster.is_subscribed,
             queries.CAPACITY: {"template": {}, "encoding": ""},
         }
@@ -242,9 +249,21 @@ def replace_sql(patch: pytest.MonkeyPatch, machine: Machine) -> None:
         target.host.save_state(reached=stages.PREPARED)
         return True
 
-    def verify(target: target_server.TargetServer, _seconds: float) -> None:
+    def verify(target: target_server.TargetServer, _seconds: float, *, reverse: bool) -> None:
+        target.host.save_state(reverse={"orderdb": {"name": "reverse", "tables": "1"}} if reverse else {})
         verification.VerificationResult("1", {"orderdb": "1"}, 1, {"orderdb": ""}, ()).write(target.host)
 
+    def drain(*_arguments: Any, **_options: Any) -> None:
+        """In the worst case, no write has reached the old version before this."""
+        old, new = (cluster.servers[machine.host, version].table for version in (OLD, NEW))
+        machine.change("return the writes", old.rows.update, new.rows)
+
+    patch.setattr(ReverseReplication, "drain", drain)
+    for name in ("subscribe", "start", "require_same_tables", "compare", "unsubscribe", "copy_sequences"):
+        patch.setattr(ReverseReplication, name, lambda *_arguments: None)
+    patch.setattr(old_server, "open_reader", lambda *_arguments: contextlib.nullcontext())
+    patch.setattr(old_server, "common_queries", SimpleNamespace(DATABASES=REVERSED_DATABASES))
+    patch.setattr(_postgresql_upgrade_copy, "unpublish_all", lambda _server: None)
     for module in (planning, copy_planning):
         patch.setattr(module, "plan_upgrade", lambda *_arguments: PLAN_RESULT)
     patch.setattr(

@@ -91,6 +91,9 @@ STANDBY_CLUSTER_KEYS = frozenset(
 UNPURGED_KEYS = frozenset({"pause", "standby_cluster"})
 # Added to ignore_slots during a logical replication upgrade, because Patroni drops slots that it does not manage.
 UPGRADE_SLOTS = {"type": "logical", "plugin": "pgoutput"}
+# The names of the slots that replicate back to the source of an import or to the version before an upgrade.
+REVERSE_PREFIX = "holdfast_reverse_"
+UPGRADE_REVERSE_PREFIX = f"{REVERSE_PREFIX}upgrade_"
 
 
 def preserve_upgrade_settings(current: Mapping[str, Any], desired: Mapping[str, Any]) -> Mapping[str, Any]:

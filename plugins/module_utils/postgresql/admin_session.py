@@ -20,6 +20,8 @@ LOGIN_OPTIONS: dict[str, Any] = {
 }
 # An interrupted DROP DATABASE leaves datconnlimit set to -2.
 DATABASES = "SELECT datname FROM pg_catalog.pg_database WHERE datallowconn AND datconnlimit <> -2 ORDER BY 1"
+# Matches the name that an import gives to its database until the cutover, and to its publication and subscription.
+IMPORT_NAME = "holdfast_import_[0-9a-f]{8}"
 
 
 class AdminSession:
@@ -55,10 +57,14 @@ class AdminSession:
             raise OperationError(f"Cannot {description}: {error.reason}") from None
 
 
+def build_local_client(params: Mapping[str, Any]) -> SqlClient:
+    """Return the client for the module options in LOGIN_OPTIONS."""
+    return SqlClient(params["login_unix_socket"], params["login_port"], params["login_user"])
+
+
 def connect_local(params: Mapping[str, Any], database: str = "postgres", **settings: str | None) -> Connection:
     """Connect with the module options in LOGIN_OPTIONS. Raises OperationError."""
-    client = SqlClient(params["login_unix_socket"], params["login_port"], params["login_user"])
-    return client.connect(database, **settings)
+    return build_local_client(params).connect(database, **settings)
 
 
 @contextlib.contextmanager

@@ -129,9 +129,9 @@ class Connection:
         """Return the first value of the first row as an integer, or 0 if there is none."""
         return int(self.fetch_value(sql, *parameters) or 0)
 
-    def copy_from(self, target: str, descriptor: int) -> int:
-        """Load COPY text from a file descriptor into `table (columns)`, and return the row count."""
-        sql = f"COPY {target} FROM STDIN"
+    def copy_from(self, target: str, descriptor: int, options: str = "") -> int:
+        """Load COPY data from a file descriptor into `table (columns)`, and return the row count."""
+        sql = f"COPY {target} FROM STDIN" + (options and f" ({options})")
 
         def copy(cursor: Any) -> int:
             with open(descriptor, "rb", buffering=0, closefd=False) as source:
@@ -296,3 +296,13 @@ def _convert_driver_error(error: Any, location: str = "") -> SqlError:
     parts = (fields.message_primary or str(error), fields.message_detail, fields.message_hint)
     reason = ". ".join(" ".join(part.split()).removesuffix(".") for part in parts if part)
     return SqlError(reason or type(error).__name__, fields.sqlstate or "", location)
+
+
+def parse_conninfo(text: str) -> dict[str, str]:
+    """Return the parameters of a libpq connection string or URI. Raises ValueError, which does not quote it, or OperationError."""
+    driver = load_driver()
+    parse = driver.extensions.parse_dsn if driver.__name__ == "psycopg2" else driver.conninfo.conninfo_to_dict
+    try:
+        return dict(parse(text))
+    except driver.Error:
+        raise ValueError("invalid connection string") from None

@@ -17,8 +17,8 @@ from ..errors import OperationError
 from ..patroni.cluster import PatroniCluster, parse_cluster
 from .pooled_sessions import BackendSession
 
-# Name prefixes of slots used by logical upgrades and initial table synchronization.
-TRANSIENT_SLOTS = ("holdfast_upgrade", "pg_")
+# Name prefixes of slots used by logical upgrades, reverse replication and initial table synchronization.
+TRANSIENT_SLOTS = ("holdfast_reverse_", "holdfast_upgrade", "pg_")
 
 
 @dataclass(frozen=True)

@@ -64,7 +64,8 @@ def point_patroni_at_new_data(host: UpgradeHost, *, lead: bool) -> None:
             connect_to_etcd_keyspace(config, ETCD_SECONDS),
             host.state["system"],
             config,
-            logical=stages.is_logical_upgrade(host.state),
+            # Reverse replication needs the same settings.
+            logical=stages.is_logical_upgrade(host.state) and not host.state.get("reverse"),
         )
     host.save_state(reached=stages.STARTED)
 

@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from ..etcd.keys import Keyspace
-from ..patroni.config import UPGRADE_SLOTS
+from ..patroni.config import UPGRADE_REVERSE_PREFIX, UPGRADE_SLOTS
 
 # Patroni, replicas, checks and exporters can still connect while clients are blocked.
 OWN_USERS = ("postgres", "replicator", "rewinder", "monitor")
@@ -41,6 +41,9 @@ def build_upgraded_dynamic_config(
         for name, value in (_strip_logical_upgrade_config(dynamic) if logical else dynamic).items()
         if name != "pause"
     }
+    # After a rollback, Patroni would create the slots of the reverse replication on the old version.
+    if slots := found.get("slots"):
+        found["slots"] = {name: slot for name, slot in slots.items() if not name.startswith(UPGRADE_REVERSE_PREFIX)}
     postgresql = found.get("postgresql") or {}
     parameters = {**declared, **(postgresql.get("parameters") or {})}
     return {**found, "postgresql": {**postgresql, "parameters": parameters}} if parameters else found

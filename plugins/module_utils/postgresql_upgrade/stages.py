@@ -3,7 +3,7 @@
 
 During an in-place upgrade, a host's old data is intact until the new version writes to the shared files. After that, rollback requires
 another host whose new server never started, and is possible only until clients write. A logical upgrade shares no files, so it can be
-rolled back until the old data is deleted, at the cost of any writes since the cutover.
+rolled back until the old data is deleted, at the cost of any writes since the cutover unless those are replicated back.
 """
 
 from __future__ import annotations
@@ -67,7 +67,11 @@ def is_step_pending(step: str, state: Mapping[str, Any]) -> bool:
     if step in ("copy", "verify"):
         return has_upgrade_record(state) and not is_upgrading(state)
     # A logical upgrade leaves the old data intact, so it can be rolled back even after completion.
-    if step in ("cleanup", "tidy") or (is_logical_upgrade(state) and step in ("back", "forget")):
+    if step in ("compare", "drain", "detach"):
+        return bool(state.get("reverse")) and not (state.get("drained") and step != "detach")
+    if step in ("cleanup", "tidy", "outdate", "stop_old", "unpublish") or (
+        is_logical_upgrade(state) and step in ("back", "forget")
+    ):
         return bool(state)
     return has_upgrade_record(state) and not has_reached_stage(state, _STAGE_AFTER_STEP.get(step, DONE))
 
@@ -78,8 +82,8 @@ def is_logical_upgrade(state: Mapping[str, Any]) -> bool:
 
 
 def is_old_data_intact(state: Mapping[str, Any]) -> bool:
-    """Return whether a host's old data is untouched by the new version."""
-    return not (has_reached_stage(state, STARTED) and state.get("shares", False))
+    """Return whether a host's old data is untouched by the new version, and not outdated by reverse replication on another host."""
+    return not (has_reached_stage(state, STARTED) and (state.get("shares", False) or state.get("outdated", False)))
 
 
 def has_rollback_data(state: Mapping[str, Any]) -> bool:

@@ -64,7 +64,7 @@ def run_upgrade_step(module: AnsibleModule, steps: Steps) -> None:
         if name == "inspect":
             result = {"changed": False, "state": paths.read_state()}
         else:
-            with _lock_directory(find_existing_parent(paths.directory)):
+            with lock_directory(find_existing_parent(paths.directory)):
                 host = _load_host(paths, params)
                 result = {"changed": name != "plan" and stages.is_step_pending(name, host.state)}
                 if name == "plan" or (result["changed"] and not module.check_mode):
@@ -97,7 +97,7 @@ def _load_host(paths: UpgradePaths, params: Mapping[str, Any]) -> UpgradeHost:
 
 
 @contextlib.contextmanager
-def _lock_directory(directory: str) -> Iterator[None]:
+def lock_directory(directory: str) -> Iterator[None]:
     """Lock the directory, waiting for any step from an interrupted run. Process exit releases the lock. Raises OSError."""
     descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
     try:

@@ -5,7 +5,8 @@
   module_defaults:
     group/holdfast.persistence.patroni: "{{ cluster_plan.patroni.connection }}"
     holdfast.persistence._patroni_slots:
-      slots: "{{ cluster_plan.patroni.logical_slots }}"
+      # An import or an upgrade passes the slots of its reverse replication.
+      slots: "{{ __patroni_operation_slots | default(cluster_plan.patroni.logical_slots) }}"
       member: "{{ inventory_hostname }}"
       port: "{{ cluster_plan.ports.postgresql }}"
   block:
@@ -19,7 +20,9 @@
     - name: slots | Suppress the alerts for the restarts
       holdfast.persistence._suppress_alerts:
         services: [patroni.service]
-      when: __patroni_slots.new | length > 0 and ansible_play_hosts | map('extract', hostvars, ['__patroni_slots', 'changed']) is any
+      when:
+        - __patroni_slots.new | length > 0
+        - ansible_play_hosts | intersect(cluster_plan.groups.postgresql) | map('extract', hostvars, ['__patroni_slots', 'changed']) is any
 
     - name: slots | Restart the replicas one at a time to copy new replication slots
       holdfast.persistence._patroni_slots:

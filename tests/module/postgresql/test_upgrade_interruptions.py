@@ -139,3 +139,44 @@ def test_upgrade_does_not_resume_on_data_that_a_killed_rollback_has_deleted() ->
             assert hosts.changes == []
             rejections += 1
     assert rejections
+
+
+def upgrade_with_reverse_replication() -> Hosts:
+    hosts = Hosts(interrupts_modules=True)
+    hosts.run(upgrade_reverse=True)
+    return hosts
+
+
+def test_killed_upgrade_with_reverse_replication_resumes_and_rolls_back_without_loss() -> None:
+    for position in enumerate_changes(upgrade_with_reverse_replication().changes):
+        hosts = kill(Hosts(interrupts_modules=True), position, upgrade_reverse=True)
+        hosts.run(upgrade_reverse=True)
+        hosts.run(upgrade_action="rollback")
+        hosts.assert_running(OLD)
+
+
+@pytest.mark.parametrize("is_resumed_by_hand", [False, True], ids=["paused", "Patroni resumed"])
+def test_killed_rollback_with_reverse_replication_loses_nothing(is_resumed_by_hand: bool) -> None:
+    uninterrupted, rejections = upgrade_with_reverse_replication(), 0
+    uninterrupted.run(upgrade_action="rollback")
+    for position in enumerate_changes(uninterrupted.changes):
+        hosts = kill(upgrade_with_reverse_replication(), position, upgrade_action="rollback")
+        if is_resumed_by_hand:
+            hosts.cluster.etcd.put("config", "{}")
+            hosts.cluster.advance()
+        try:
+            hosts.run(upgrade_action="rollback")
+        except OperationError as error:
+            # A replica has taken over on the new version, and has every write.
+            assert is_resumed_by_hand and "does not have the latest writes" in str(error)
+            hosts.assert_safe(KILL)
+            rejections += 1
+        else:
+            hosts.assert_running(OLD)
+    assert bool(rejections) == is_resumed_by_hand
+
+
+def test_cleanup_stops_the_old_version() -> None:
+    hosts = upgrade_with_reverse_replication()
+    hosts.run(upgrade_action="cleanup")
+    hosts.assert_running(NEW)

@@ -73,6 +73,9 @@ class SimulatedTasks(Simulation):
         name = f"upgrade/{variables['file']}"
         self._change(host, f"write {name}", self.cluster.configure, host, variables["version"], name)
 
+    def manage_slots(self, host: str, variables: Values) -> None:
+        assert self.cluster.member(host) and variables["slots"]
+
     def read_catalogs(self, host: str, variables: Values) -> None:
         archive = self.cluster.root / variables["primary"] / "upgrade/catalogs.tar.gz"
         self.variables.setdefault(str(CATALOGS["name"]), {})[host] = base64.b64encode(archive.read_bytes()).decode()

@@ -33,6 +33,7 @@ TABLE: dict[str, Any] = {
     "identity": "d",
     "key": True,
     "computed": False,
+    "scanned": False,
     "incomparable": [],
 }
 CONTENTS: dict[str, Any] = {"objects": 0, "subscriptions": [], "tables": [TABLE]}
@@ -172,7 +173,7 @@ PLAN = {
 def test_target_servers_have_replication_capacity_and_leave_memory_for_the_old_server() -> None:
     found = settings.build_server_settings(PLAN, MEMBER, 18)
     assert found["max_connections"] == "200"
-    assert found["wal_level"] == "replica"
+    assert found["wal_level"] == "logical"
     assert found["max_logical_replication_workers"] == found["max_active_replication_origins"] == "14"
     assert found["max_worker_processes"] == "15"
     assert settings.build_server_settings({**PLAN, "databases": 5}, MEMBER, 18)["max_worker_processes"] == "8"

@@ -15,14 +15,13 @@ from ...host.polling import poll
 from ...host.progress.estimate import BYTES
 from ...host.progress.progress_file import ProgressFile
 from ...postgresql.sql import build_conninfo, quote_identifier, quote_literal
-from ...postgresql.unprivileged import build_owner_search_path_sql
 from .. import post_upgrade, stages
 from .. import queries as common_queries
 from ..server import PostgresServer
 from . import prerequisites as restrictions
 from . import queries, settings
 from .replication_objects import UNSUBSCRIBE, ReplicationObjects
-from .schema import SchemaDump, compute_schema_fingerprint, copy_roles
+from .schema import SchemaDump, compute_schema_fingerprint, copy_roles, refresh_views
 from .target_server import TargetServer
 
 POLL_SECONDS = 1.0
@@ -54,7 +53,7 @@ class InitialSync:
         self._wait_for_sync()
         for database in databases:
             self._build_indexes(database)
-            self._refresh_views(database)
+            refresh_views(self._new, database, self._old.query(queries.CONTENTS, database)["views"])
         if not stages.has_reached_stage(self._host.state, stages.PREPARED):
             post_upgrade.collect_statistics(self._new, self._jobs, preserved=False)
             self._host.save_state(reached=stages.PREPARED)
@@ -158,21 +157,6 @@ class InitialSync:
                 [*order.later, *([] if restrictions.list_replicated_tables(contents) else order.last)], self._jobs
             )
         self._host.save_state(indexed={**self._host.state.get("indexed", {}), database: True})
-
-    def _refresh_views(self, database: str) -> None:
-        """Refresh the materialized views that are populated on the old server, retrying those that depend on others."""
-        wanted = set(self._old.query(queries.CONTENTS, database)["views"])
-        while left := sorted(wanted & set(self._new.query(queries.EMPTY_VIEWS, database))):
-            errors = []
-            for name in left:
-                try:
-                    # The query runs as the view's owner, and must return the rows that the owner's policies allow.
-                    refresh = f"{build_owner_search_path_sql(name)}; REFRESH MATERIALIZED VIEW {name}"
-                    self._new.query(refresh, database, row_security="on")
-                except OperationError as error:
-                    errors.append(str(error))
-            if len(errors) == len(left):
-                raise OperationError(f"Cannot refresh the materialized views in {database}: {errors[0]}")
 
 
 def _drop_database(new: PostgresServer, database: str) -> None:

@@ -20,6 +20,10 @@ SPARE_BYTES = 1 << 30
 COPY_RATE = 20e6
 # Measured downtime, which is independent of data size.
 STOP_SECONDS = 5.0
+REVERSE_EFFECTS = (
+    "Any replicas will be restarted one at a time to receive the slot. With patroni_synchronous_mode_strict, Patroni 4.0 counts the"
+    " subscriber as a standby, so commits no longer wait if all replicas fail."
+)
 
 
 def count_free_wal_senders(capacity: Mapping[str, Any]) -> int:
@@ -75,12 +79,12 @@ def find_database_blockers(name: str, contents: Mapping[str, Any]) -> Iterator[t
     if unlogged:
         yield (
             "unlogged",
-            f"{name} has unlogged tables ({_join_truncated(unlogged)}) that will be empty after the upgrade "
+            f"{name} has unlogged tables ({join_truncated(unlogged)}) that will be empty after the upgrade "
             "(override with upgrade_accept: unlogged)",
         )
     for table in contents["tables"]:
         if table["logged"]:
-            yield from _check_replica_identity(name, table)
+            yield from check_replica_identity(name, table)
 
 
 def find_extension_blockers(database: str, installed: Collection[str]) -> Iterator[tuple[str, str]]:
@@ -91,7 +95,7 @@ def find_extension_blockers(database: str, installed: Collection[str]) -> Iterat
             yield "", f"{database} uses the extension {name}, whose {reason}. Use upgrade_method=in_place"
 
 
-def _check_replica_identity(database: str, table: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
+def check_replica_identity(database: str, table: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
     """Yield a problem if a table has no usable replica identity."""
     if table["computed"]:
         yield (
@@ -99,7 +103,7 @@ def _check_replica_identity(database: str, table: Mapping[str, Any]) -> Iterator
             f"the replica identity of {table['name']} in {database} has a generated column, which is not replicated. "
             "Use another unique index as the REPLICA IDENTITY",
         )
-    elif not table["key"] and table["incomparable"]:
+    elif (table["scanned"] or not table["key"]) and table["incomparable"]:
         yield (
             "",
             f"{table['name']} in {database} has no primary key, and its columns {', '.join(table['incomparable'])} cannot be compared. "
@@ -122,7 +126,7 @@ def estimate_disk_space(size: int) -> int:
     return size + min(size, KEPT_WAL) + SPARE_BYTES
 
 
-def _join_truncated(names: Collection[str], limit: int = 10) -> str:
+def join_truncated(names: Collection[str], limit: int = 10) -> str:
     """Join names with commas, truncating after `limit` entries."""
     shown = list(names)[:limit]
     return ", ".join(shown) + (f" and {len(names) - limit} others" if len(names) > limit else "")

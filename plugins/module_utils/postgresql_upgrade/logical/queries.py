@@ -20,6 +20,7 @@ _INCOMPARABLE = """
       SELECT casttarget FROM pg_cast WHERE castsource = t.oid AND castmethod = 'b' AND castcontext = 'i')))"""
 
 # key: whether the table has a replica identity. computed: whether that includes a generated column, which is not replicated.
+# PostgreSQL 18 rejects updates in that case even with REPLICA IDENTITY FULL. scanned: whether the copy has no key to find a row with.
 # keys: the identifying indexes, named as in `pg_restore --list`.
 CONTENTS = f"""
 WITH incomparable AS ({_INCOMPARABLE})
@@ -30,7 +31,11 @@ SELECT json_build_object(
       'identity', c.relreplident,
       'key', c.relreplident = 'f' OR pg_get_replica_identity_index(c.oid) IS NOT NULL,
       'computed', EXISTS (SELECT FROM pg_index i JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum = ANY (i.indkey)
-                          WHERE i.indexrelid = pg_get_replica_identity_index(c.oid) AND a.attgenerated <> ''),
+                          WHERE i.indexrelid = pg_get_replica_identity_index(c.oid) AND a.attgenerated <> '')
+        OR current_setting('server_version_num')::int >= 180000 AND pg_get_replica_identity_index(c.oid) IS NULL
+          AND EXISTS (SELECT FROM pg_attribute WHERE attrelid = c.oid AND attgenerated <> '' AND NOT attisdropped),
+      'scanned', pg_get_replica_identity_index(c.oid) IS NULL
+        AND NOT EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indisprimary AND indimmediate),
       'incomparable', (SELECT coalesce(json_agg(quote_ident(a.attname) ORDER BY a.attnum), '[]')
                        FROM pg_attribute a JOIN pg_type t ON t.oid = a.atttypid
                        WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped AND EXISTS (
@@ -74,11 +79,11 @@ SELECT coalesce(json_agg(format('%I.%I', n.nspname, c.relname)), '[]')
 FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.relkind = 'r' AND {_OWN} AND pg_relation_size(c.oid) > 0"""
 
 # Initial sync progress for a database: remaining tables and error count.
-SYNC_PROGRESS = f"""
+SYNC_PROGRESS = """
 SELECT json_build_object(
   'left', (SELECT count(*) FROM pg_subscription_rel WHERE srsubstate <> 'r'),
   'failures', (SELECT coalesce(sum(t.apply_error_count + t.sync_error_count), 0) FROM pg_stat_subscription_stats t
-               WHERE t.subname = '{COPY_NAME}'))"""
+               JOIN pg_subscription s ON s.oid = t.subid JOIN pg_database d ON d.oid = subdbid AND datname = current_database()))"""
 
 SUBSCRIBED = f"""
 SELECT coalesce(json_agg(datname), '[]') FROM pg_subscription s JOIN pg_database d ON d.oid = s.subdbid WHERE subname = '{COPY_NAME}'"""
@@ -90,8 +95,8 @@ FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.relkind = 
 SEQUENCES = """
 SELECT format('%I.%I', n.nspname, c.relname) FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
 WHERE c.relkind = 'S' AND c.relpersistence <> 't'"""
-# Returns the statement that gives the sequence on the new server its current value.
-SETVAL = "SELECT format('SELECT pg_catalog.setval(%L, %s, %L);', {literal}, last_value, is_called) FROM {name}"
+# Returns the statement that gives the sequence on another server its current value, if it exists there.
+SETVAL = "SELECT format('SELECT pg_catalog.setval(pg_catalog.to_regclass(%L), %s, %L);', {literal}, last_value, is_called) FROM {name}"
 
 # Hash of table identities. Recreating a table or column, or swapping table names, breaks replication even if the resulting DDL
 # is identical. VACUUM FULL, TRUNCATE and ANALYZE do not affect the hash.
@@ -101,14 +106,17 @@ SELECT hashtextextended(coalesce(string_agg(concat_ws(' ', c.oid, n.nspname, c.r
   COLLATE "C", 0)::text
 FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.relkind = 'r' AND {_OWN}"""
 
+# Like TABLES_HASH, but unaffected by the privileges and options of columns.
+COLUMNS_HASH = TABLES_HASH.replace("a.xmin::text", "concat_ws(' ', attname, atttypid, atttypmod, attgenerated)")
+
 # Lower bound for the IDs of all open and future transactions.
 HORIZON = "SELECT pg_snapshot_xmin(pg_current_snapshot())::text"
 
 
-def build_ddl_detection_query(horizon: str, tables: str) -> str:
+def build_ddl_detection_query(horizon: str, tables: str, *, includes_roles: bool = True) -> str:
     """Return a query that detects role or schema changes since HORIZON and TABLES_HASH ran, and data that cannot be replicated.
 
-    Temporary tables are ignored.
+    Temporary tables are ignored. Only a superuser can run the query if it includes roles.
     """
     # Frozen rows keep their xmin, which can appear to be in the future after wraparound.
     new = f"age(x.xmin) BETWEEN 0 AND age('{int(horizon)}'::xid8::xid)"
@@ -125,7 +133,7 @@ def build_ddl_detection_query(horizon: str, tables: str) -> str:
         f"EXISTS (SELECT FROM {catalog} x JOIN pg_class c ON c.oid = x.{column} AND c.relpersistence <> 't' WHERE {new})"
         for catalog, column in on_tables.items()
     ]
-    others = ("pg_auth_members", "pg_authid", "pg_enum", "pg_proc")
+    others = ("pg_enum", "pg_proc", *(("pg_auth_members", "pg_authid") if includes_roles else ()))
     parts += [f"EXISTS (SELECT FROM {catalog} x WHERE {new})" for catalog in others]
     parts += [f"EXISTS (SELECT FROM {view})" for view in ("pg_largeobject_metadata", "pg_prepared_xacts")]
     parts.append(f"({TABLES_HASH}) <> '{int(tables)}'")
@@ -137,7 +145,7 @@ COLUMNS = """
 SELECT coalesce(json_object_agg(format('%I.%I', n.nspname, c.relname), (
     SELECT coalesce(json_agg(quote_ident(attname) ORDER BY attname), '[]') FROM pg_attribute
     WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped)), '{}')
-FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.relkind = 'r' AND c.relpersistence = 'p' AND c.oid >= 16384"""
+FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.relkind = 'r' AND c.relpersistence <> 't' AND c.oid >= 16384"""
 
 # Pin the settings that affect text output, and cancel the query if the client disconnects.
 CHECKSUM_SETTINGS = {
@@ -152,3 +160,20 @@ def build_checksum_query(table: str, columns: list[str]) -> str:
     """Return a query for a table's row count and order-independent checksum. Names must already be quoted."""
     row = f"ROW({', '.join(columns)})::text" if columns else "''"
     return f"SELECT concat_ws(' ', count(*), sum(hashtextextended({row} COLLATE \"C\", 0))) FROM ONLY {table}"
+
+
+# A transaction with an ID makes the WAL writer flush up to this position, and only flushed WAL is sent.
+END_OF_WAL = "SELECT (pg_current_wal_insert_lsn() - '0/0')::bigint, txid_current()"
+# The position up to which all transactions have been applied. A keepalive sets latest_end_lsn. received_lsn is set before its message
+# is applied (LogicalRepApplyLoop in replication/logical/worker.c), so it vouches only for earlier positions.
+APPLIED_POSITION = """
+SELECT max(greatest(latest_end_lsn - '0/0', received_lsn - '0/0' - 1))::bigint
+FROM pg_stat_subscription WHERE subname = '{name}' AND relid IS NULL"""
+# For statements that contain a password.
+UNLOGGED_SESSION = {
+    "log_statement": "none",
+    "log_min_duration_statement": "-1",
+    "log_min_error_statement": "panic",
+    "pg_stat_statements.track_utility": "off",
+    "track_activities": "off",
+}

@@ -32,8 +32,12 @@ def list_tables(server: PostgresServer, databases: Iterable[str]) -> list[Table]
     found: list[tuple[int, Table]] = []
     for database in databases:
         columns: Mapping[str, list[str]] = server.query(queries.COLUMNS, database)
-        sizes = {table["name"]: table["bytes"] for table in server.query(queries.CONTENTS, database)["tables"]}
-        found += [(sizes.get(name, 0), Table(database, name, tuple(names))) for name, names in columns.items()]
+        logged = [table for table in server.query(queries.CONTENTS, database)["tables"] if table["logged"]]
+        found += [
+            (one["bytes"], Table(database, one["name"], tuple(columns[one["name"]])))
+            for one in logged
+            if one["name"] in columns
+        ]
     return [table for _size, table in sorted(found, key=lambda item: item[0])]
 
 

@@ -15,6 +15,8 @@ from dataclasses import dataclass
 # Objects that would affect replicated rows or the commands that finalize the copy.
 _DEFERRED = re.compile(r"^(?:EVENT TRIGGER|TRIGGER|ROW SECURITY|COMMENT \S+ (?:EVENT )?TRIGGER) ")
 _ENTRY = re.compile(r"^\d+; \d+ \d+ (?P<what>.+)$")
+# pg_dump lists a policy's roles in the order of their rows in pg_authid, which changes with a password.
+_POLICY_ROLES = re.compile(r"^(CREATE POLICY .*? TO )(.*?)(?= USING | WITH CHECK |;$)")
 
 
 @dataclass(frozen=True)
@@ -52,7 +54,7 @@ def _choose_restore_phase(what: str, keys: Collection[str]) -> str:
 def hash_schema_dump(dump: str, publication: str) -> str:
     """Hash a schema dump, ignoring the changes made by the upgrade itself."""
     kept = (
-        line
+        _POLICY_ROLES.sub(lambda found: found[1] + ", ".join(sorted(found[2].split(", "))), line)
         for line in dump.splitlines()
         if line
         and not line.startswith(("--", "\\restrict ", "\\unrestrict "))

@@ -40,7 +40,9 @@ def build_server_settings(plan: Mapping[str, Any], member: Mapping[str, Any], ve
         **{name: str(parameters[name]) for name in _MEMBER_SETTINGS if name in parameters},
         **origins,
         "listen_addresses": "*",
-        "wal_level": "replica",
+        # The cutover may start reverse replication. If it fails, the slots of that must not fill the disk.
+        "wal_level": "logical",
+        "max_slot_wal_keep_size": "10GB",
         "max_worker_processes": str(workers),
         "max_logical_replication_workers": str(wanted),
         "max_sync_workers_per_subscription": str(plan["tables"]),

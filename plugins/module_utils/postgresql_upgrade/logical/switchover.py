@@ -19,12 +19,12 @@ from ...host.files.content import read_text
 from ...host.polling import Deadline, poll, wait_until
 from ...patroni.agent import connect_to_etcd_keyspace, read_api_urls
 from ...pgbouncer.remote_pools import RemotePools
-from ...postgresql.sql import quote_literal
 from .. import cutover, data_directory, stages
 from ..server import PostgresServer
 from . import queries
 from .replication_objects import NO_TRIGGERS, UNSUBSCRIBE, ReplicationObjects
 from .row_comparison import compare_tables
+from .schema import build_sequence_sync_sql
 from .target_server import TargetServer
 from .verification import VerificationResult
 
@@ -216,9 +216,5 @@ def stop_replica_patroni(target: TargetServer, seconds: float) -> None:
 
 
 def _build_sequence_sync_sql(old: PostgresServer, database: str) -> str:
-    """Return the statements that give a database's sequences the values that they have on the old server."""
     with old.client.connect(database) as connection:
-        names = connection.fetch_column(queries.SEQUENCES)
-        return "\n".join(
-            connection.fetch_value(queries.SETVAL.format(literal=quote_literal(name), name=name)) for name in names
-        )
+        return build_sequence_sync_sql(connection)

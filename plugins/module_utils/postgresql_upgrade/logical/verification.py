@@ -12,6 +12,7 @@ from ...host.files.content import read_text, replace_file
 from .. import queries as common_queries
 from ..host import UpgradeHost
 from . import queries
+from .old_server import publish_copy
 from .replication_objects import ReplicationObjects
 from .row_comparison import Table, compare_tables, list_tables
 from .schema import SchemaDump, compute_schema_fingerprint, copy_roles
@@ -57,8 +58,8 @@ class VerificationResult:
         replace_file(host.paths.final_changes_file, json.dumps(asdict(self)), mode=0o600)
 
 
-def verify_replicated_data(target: TargetServer, seconds: float) -> None:
-    """Compare schemas, then tables for up to `seconds`. Raises OperationError, OSError."""
+def verify_replicated_data(target: TargetServer, seconds: float, *, reverse: bool = False) -> None:
+    """Compare schemas, then tables for up to `seconds`. With `reverse`, prepare to replicate back. Raises OperationError, OSError."""
     host, old, new = target.host, target.host.old, target.server
     horizon = old.query(queries.HORIZON)
     copy_roles(old, new)
@@ -82,6 +83,8 @@ def verify_replicated_data(target: TargetServer, seconds: float) -> None:
 
     wait_for_catch_up()
     busy = compare_tables(old, new, list_tables(old, last) if seconds else (), seconds, wait_for_catch_up)
+    for database, statement in publish_copy(host, new, subscribed if reverse else []).items():
+        last[database] += f"\n{statement}"
     # Checkpoint now to reduce the amount of data flushed during cutover.
     for server in (new, old):
         server.query("CHECKPOINT", "template1")

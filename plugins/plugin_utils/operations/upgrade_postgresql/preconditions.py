@@ -9,6 +9,7 @@ from collections.abc import Mapping, Sequence
 from ....module_utils.errors import OperationError
 from ....module_utils.formatting import format_size
 from ....module_utils.postgresql_upgrade import stages
+from ....module_utils.postgresql_upgrade.logical.prerequisites import REVERSE_EFFECTS
 from ..framework import Context, Values, join_sentences
 from .state import ObservedUpgrade, UpgradeProgress
 
@@ -35,6 +36,11 @@ def require_valid_options(context: Context) -> None:
             f"Nothing was changed. upgrade_action={action} cannot be combined with upgrade_method={method}",
             "Rerun the playbook without upgrade_method",
         )
+    if options["upgrade_reverse"] and method == stages.IN_PLACE:
+        raise OperationError(
+            "Nothing was changed. upgrade_reverse requires a logical upgrade",
+            "Rerun the playbook without upgrade_method",
+        )
     if not (options["confirm_upgrade"] == name or context.check_mode or action == "rehearse"):
         raise OperationError(
             f"Nothing was changed. This playbook briefly stops PostgreSQL in the cluster '{name}' and modifies its data",
@@ -44,7 +50,7 @@ def require_valid_options(context: Context) -> None:
 
 def require_no_interrupted_rollback(progress: UpgradeProgress) -> None:
     """Raise OperationError if the old data is the only data, which a cleanup would delete."""
-    if progress.has_unfinished_rollback:
+    if progress.has_unfinished_rollback or any(record.get("returning") for record in progress.records.values()):
         raise OperationError(
             "Nothing was changed. A rollback was interrupted",
             "Complete it with -e upgrade_action=rollback and the same upgrade_accept",
@@ -72,6 +78,16 @@ def require_safe_rollback(progress: UpgradeProgress, leader: str, accepted: Sequ
         raise OperationError(
             "Cannot roll back because the new PostgreSQL version has already modified the data on every host",
             FINISH_UPGRADE,
+        )
+
+
+def require_no_writes_since_drain(progress: UpgradeProgress, leader: str) -> None:
+    """Raise OperationError if the new version may have accepted writes since an interrupted rollback collected them."""
+    drained = [name for name, record in progress.records.items() if record.get("drained")]
+    if not progress.find_rolled_back_members() and not (drained and leader in ("", *drained)):
+        raise OperationError(
+            "Nothing was changed. The interrupted rollback does not have the latest writes to the new version",
+            "To discard these writes, use -e upgrade_accept=writes",
         )
 
 
@@ -115,5 +131,7 @@ def describe_logical_plan(upgrade: ObservedUpgrade, plan: Values, in_place_probl
         and "PostgreSQL will be restarted first to set wal_level to logical. PgBouncer will be paused during the restart.",
         plan.get("keyless")
         and f"These tables have no replica identity, so their changes replicate more slowly: {', '.join(plan['keyless'])}.",
+        upgrade.options["upgrade_reverse"]
+        and f"After the cutover, changes will be replicated back to the old data on {upgrade.primary}. {REVERSE_EFFECTS}",
         in_place_problems and f"An in-place upgrade is not possible: {'; '.join(in_place_problems)}.",
     )

@@ -42,6 +42,8 @@ def run(context: Context) -> Procedure:
         # A rerun would take a member that has deleted its record for one that still needs the upgrade.
         for record in progress.records.values():
             stages.require_upgrade_finished(record)
+        if progress.reverse_slots:
+            yield from _stop_reverse_replication((yield from _find_primary(upgrade)))
         with_record = [name for name in members if progress.records[name]]
         yield run_upgrade_module("Delete the old data", with_record, upgrade, "cleanup")
     elif action == "rehearse":
@@ -109,6 +111,8 @@ def _upgrade_cluster(context: Context, upgrade: ObservedUpgrade) -> Procedure:
         "Start the other replicas with the upgraded data", upgrade.members, upgrade, "start", lead=False
     )
     yield steps.start_members("Wait for all replicas to start streaming", upgrade.members)
+    if upgrade.options["upgrade_reverse"] or upgrade.progress.reverse_hosts:
+        yield from _start_reverse_replication(upgrade)
 
     context = yield Stage("finish", {"version": upgrade.new_version, "reconfigures_backups": True})
     # The new version needs statistics even if the backup has failed.
@@ -127,6 +131,77 @@ def _upgrade_cluster(context: Context, upgrade: ObservedUpgrade) -> Procedure:
             extensions and f"Run ALTER EXTENSION NAME UPDATE for these outdated extensions: {extensions}",
         )
     )
+
+
+def _start_reverse_replication(upgrade: ObservedUpgrade) -> Procedure:
+    progress = UpgradeProgress.from_results(
+        (yield steps.inspect_progress("Inspect the upgrade state", upgrade.members))
+    )
+    if not (hosts := progress.reverse_hosts):
+        yield OperatorMessage(
+            "Changes are not replicated back, because the cutover ran without upgrade_reverse or there are no tables."
+        )
+        return
+    yield from _mark_other_data_as_outdated(upgrade, progress)
+    (result,) = (
+        yield steps.run_with_reverse_address("Replicate changes back to the old version", hosts, upgrade, "reverse")
+    ).values()
+    if problem := result.get("problem"):
+        yield OperatorMessage(
+            f"WARNING: Changes are not replicated back. {problem.removesuffix('.')}. The slots keep WAL until a rollback, which tries"
+            " again, or until the cleanup."
+        )
+    else:
+        yield steps.manage_reverse_slots(
+            "Copy the slots to the replicas", upgrade.members, progress.reverse_slots, "present"
+        )
+
+
+def _mark_other_data_as_outdated(upgrade: ObservedUpgrade, progress: UpgradeProgress) -> Procedure:
+    """Return the progress afterward."""
+    others = [name for name in upgrade.members if name not in progress.reverse_hosts]
+    name, plan = "Record that the replicas' old data is outdated", {"slots": progress.reverse_slots}
+    results = yield run_upgrade_module(name, others, upgrade, "outdate", COPY_MODULE, plan=plan)
+    return UpgradeProgress({**progress.records, **UpgradeProgress.from_results(results).records})
+
+
+def _stop_reverse_replication(upgrade: ObservedUpgrade) -> Procedure:
+    # Its subscriptions would reconnect to the slots at once.
+    yield run_upgrade_module("Stop the old version", upgrade.progress.reverse_hosts, upgrade, "stop_old", COPY_MODULE)
+    yield steps.manage_reverse_slots("Drop the slots", upgrade.members, upgrade.progress.reverse_slots, "absent")
+    yield steps.disable_logical_replication([upgrade.patroni_leader], upgrade, "unpublish")
+
+
+def _end_reverse_replication(upgrade: ObservedUpgrade, progress: UpgradeProgress) -> Procedure:
+    """Bring all writes back unless their loss is accepted, and release the old data to Patroni. Return the progress afterward."""
+    hosts, accepts_loss = progress.reverse_hosts, stages.ACCEPT_LOST_WRITES in upgrade.options["upgrade_accept"]
+    if progress.is_drained and not accepts_loss:
+        preconditions.require_no_writes_since_drain(progress, upgrade.patroni_leader)
+    if hosts:
+        progress = yield from _mark_other_data_as_outdated(upgrade, progress)
+        if not (accepts_loss or progress.is_drained):
+            yield from _return_writes(upgrade, progress)
+        yield run_upgrade_module("Stop replicating to the old version", hosts, upgrade, "detach", COPY_MODULE)
+    return progress
+
+
+def _return_writes(upgrade: ObservedUpgrade, progress: UpgradeProgress) -> Procedure:
+    """Stop the new version once the old one has all of its writes. Until then, a failure leaves the new version in service."""
+    hosts = progress.reverse_hosts
+    if [upgrade.patroni_leader] != hosts:
+        raise OperationError(
+            f"Nothing was changed. The old data is on {hosts[0]}, which is not the primary",
+            f"Run switchover.yml with switchover_candidate={hosts[0]}, then rerun this playbook",
+        )
+    try:
+        yield steps.run_with_reverse_address("Compare the data in the new and old clusters", hosts, upgrade, "compare")
+        yield steps.suppress_alerts(upgrade.members)
+        yield steps.pause_patroni(hosts)
+        yield run_upgrade_module("Block the clients and return the last changes", hosts, upgrade, "drain", COPY_MODULE)
+    except OperationError:
+        results = yield steps.inspect_progress("Inspect the upgrade state", hosts, defers_errors=True)
+        yield steps.resume_patroni([name for name, result in results.items() if not result["state"].get("drained")])
+        raise
 
 
 def _require_no_failed_hosts(context: Context) -> None:
@@ -204,7 +279,10 @@ def _build_logical_copy(context: Context, upgrade: ObservedUpgrade, plan: Values
         )
     else:
         name, seconds = "Compare the data in the old and new clusters", upgrade.options["upgrade_compare_seconds"]
-        yield run_upgrade_module(name, primary, upgrade, "verify", COPY_MODULE, compare_seconds=seconds)
+        if upgrade.options["upgrade_reverse"]:
+            yield steps.run_with_reverse_address(name, primary, upgrade, "verify", compare_seconds=seconds)
+        else:
+            yield run_upgrade_module(name, primary, upgrade, "verify", COPY_MODULE, compare_seconds=seconds)
 
 
 def _cut_over_to_copy(upgrade: ObservedUpgrade) -> Procedure:
@@ -323,8 +401,13 @@ def _roll_back_on_request(context: Context, upgrade: ObservedUpgrade) -> Procedu
         return
     yield Stage("change_version")
     results = yield steps.inspect_progress("Inspect the upgrade state", members)
-    yield from _roll_back(upgrade, UpgradeProgress.from_results(results))
-    if upgrade.is_lossy_rollback:
+    progress = UpgradeProgress.from_results(results)
+    if progress.has_allowed_writes and (progress.reverse_hosts or progress.is_drained):
+        progress = yield from _end_reverse_replication(upgrade, progress)
+        accepted = [*upgrade.options["upgrade_accept"], stages.ACCEPT_LOST_WRITES]
+        upgrade = replace(upgrade, options={**upgrade.options, "upgrade_accept": accepted})
+    yield from _roll_back(upgrade, progress)
+    if upgrade.is_late_rollback:
         name = "Discard the server parameters that PgBouncer has cached"
         yield steps.change_pool_state(name, upgrade.balancers, "reconnected", renew=True)
     if not before.is_logical:
@@ -333,7 +416,7 @@ def _roll_back_on_request(context: Context, upgrade: ObservedUpgrade) -> Procedu
     variables = {"version": upgrade.old_version, "reconfigures_backups": before.has_stopped_old_version}
     _require_no_failed_hosts((yield Stage("finish", variables)))
     # The record is kept until the hosts and the stanza have the old version again, so that a rerun can complete that.
-    if upgrade.is_lossy_rollback:
+    if upgrade.is_late_rollback:
         yield run_upgrade_module("Record that the rollback is complete", members, upgrade, "forget")
 
 
@@ -352,7 +435,7 @@ def _roll_back(upgrade: ObservedUpgrade, progress: UpgradeProgress) -> Procedure
     if progress.is_logical:
         source = leader if restarts else upgrade.primary
         yield steps.disable_logical_replication([name for name in members if name == source], upgrade)
-    if not upgrade.is_lossy_rollback:
+    if not upgrade.is_late_rollback:
         yield run_upgrade_module("Clear the upgrade state", members, upgrade, "forget")
 
 
@@ -371,5 +454,5 @@ def _restart_old_version(upgrade: ObservedUpgrade, progress: UpgradeProgress, le
     )
     yield steps.restore_old_data(to_restore, upgrade, leader)
     yield steps.start_members("Start the leader", [leader])
-    yield steps.set_current_passwords([leader] if upgrade.is_lossy_rollback else [])
+    yield steps.set_current_passwords([leader] if upgrade.is_late_rollback else [])
     yield steps.start_members("Start the replicas", [name for name in members if name != leader])

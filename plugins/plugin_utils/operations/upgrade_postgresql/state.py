@@ -3,7 +3,8 @@
 
 A record has `reached`, the last stage that the member completed, and `way` if the upgrade uses a logical copy. It has `rolling_back`
 once a rollback has begun to delete the new data, and `restored_as` (`leader` or `replica`) once the member is ready to start on the
-old version.
+old version. With reverse replication, the old primary has `reverse`, and `drained` once a rollback has received the last write. The
+other members have `outdated`, which lists the slots.
 """
 
 from __future__ import annotations
@@ -54,6 +55,29 @@ class UpgradeProgress:
         return bool(has_missed_member) or any("rolling_back" in record for record in self.records.values())
 
     @property
+    def reverse_hosts(self) -> list[str]:
+        """The member whose old data receives the new version's writes, if there is one."""
+        return [name for name, record in self.records.items() if record.get("reverse")]
+
+    @property
+    def reverse_slots(self) -> list[dict[str, str]]:
+        """The slots of the reverse replication, in the form of patroni_logical_slots."""
+        found = (item for name in self.reverse_hosts for item in self.records[name]["reverse"].items())
+        slots = [
+            {"name": f"{one['name']}_slot", "database": database, "plugin": "pgoutput"}
+            for database, one in found
+            if one["name"]
+        ]
+        return slots or next(filter(None, (record.get("outdated") for record in self.records.values())), [])
+
+    @property
+    def is_drained(self) -> bool:
+        """Whether an interrupted rollback has already brought all writes back, or was allowed to lose them."""
+        return self.has_unfinished_rollback and any(
+            one.get("drained") or one.get("outdated") for one in self.records.values()
+        )
+
+    @property
     def pending_copy_records(self) -> list[Values]:
         """The records of a logical copy whose upgrade is not finished."""
         return list(filter(stages.is_logical_upgrade, filter(stages.has_upgrade_record, self.records.values())))
@@ -76,6 +100,9 @@ class UpgradeProgress:
         restored = {name: record["restored_as"] for name, record in self.records.items() if "restored_as" in record}
         # The last step of a rollback deletes the records.
         finished = {name: "" for name, record in self.records.items() if self.has_unfinished_rollback and not record}
+        # After the cutover, a member without a record can also be one that was added or replaced.
+        if self.has_allowed_writes and len(restored) + len(finished) < len(self.records):
+            finished = {}
         # No member can start before the leader has registered the old cluster in etcd.
         return restored | finished if finished or "leader" in restored.values() else {}
 
@@ -84,7 +111,11 @@ class UpgradeProgress:
         if restored := self.find_rolled_back_members():
             candidates = [patroni_leader, *(name for name, role in restored.items() if role != "replica")]
         else:
-            usable = [name for name, record in self.records.items() if stages.has_rollback_data(record)]
+            usable = [
+                name
+                for name, record in self.records.items()
+                if stages.has_rollback_data(record) and (record or not self.has_allowed_writes)
+            ]
             candidates = [primary] if primary in usable else usable
         return next(filter(None, candidates), "")
 
@@ -143,7 +174,7 @@ class ObservedUpgrade:
     def requested_method(self) -> str:
         """The method that the options or an existing copy require, or `auto`."""
         method = str(self.options["upgrade_method"])
-        has_copy = method == "auto" and self.progress.pending_copy_records
+        has_copy = method == "auto" and (self.progress.pending_copy_records or self.options["upgrade_reverse"])
         return stages.LOGICAL if self.action == "copy" or has_copy else method
 
     @property
@@ -152,6 +183,6 @@ class ObservedUpgrade:
         return len(self.members) > 1 and not self.options["upgrade_skip_replica_wait"]
 
     @property
-    def is_lossy_rollback(self) -> bool:
-        """Whether this run discards the writes since the cutover of a logical upgrade."""
+    def is_late_rollback(self) -> bool:
+        """Whether this run returns to the old version after clients have written to that of a logical upgrade."""
         return self.action == "rollback" and self.progress.is_logical and self.progress.has_allowed_writes

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from ....module_utils.patroni.config import UPGRADE_SLOTS
+from ....module_utils.postgresql.client import SOCKET_DIR
 from ...model.secrets import build_variable_ref
 from ..framework import Step, StepHost, Task, Tasks, Values, step
 from ..shared_steps import START_PATRONI, SUPPRESS_PRIMARY_ALERTS, build_pool_state_task, wait_for_member
@@ -53,7 +54,7 @@ def _build_upgrade_task(
         "step": action,
         "wal_dir": patroni["wal_path"],
         "port": ports["postgresql"],
-        "accept": host.options["upgrade_accept"],
+        "accept": upgrade.options["upgrade_accept"],
         "stall_timeout": host.options["upgrade_timeout"],
         "lead": host.name == upgrade.primary,
         "replica": replica if upgrade.is_replica_required else "none",
@@ -118,6 +119,31 @@ def create_standbys(host: StepHost, upgrade: ObservedUpgrade, plan: Values, syst
     source = {"host": host.plan["addresses"][upgrade.primary], "system": system}
     ports = {"target_port": host.plan["ports"]["postgresql_copy"], "port": host.plan["ports"]["postgresql"]}
     yield _build_upgrade_task(host, upgrade, "make", COPY_MODULE, plan=plan, source=source | ports)
+
+
+def run_with_reverse_address(
+    name: str, hosts: Sequence[str], upgrade: ObservedUpgrade, action: str, **arguments: Any
+) -> Step:
+    """Return the step that tells the copy's module how the old version reaches the primary: through HAProxy, or else on this host."""
+
+    def list_tasks(host: StepHost) -> Tasks:
+        ports, pem = host.plan["ports"], f"{host.plan['tls_dir']}/postgresql.pem"
+        address = {"host": SOCKET_DIR, "port": str(ports["postgresql"])}
+        if balancers := host.plan["group_addresses"]["balancer"]:
+            address = {
+                "host": ",".join(balancers.values()),
+                "port": str(ports["haproxy_read_write"]),
+                "sslmode": "verify-ca",
+            }
+            address |= {"sslrootcert": f"{host.plan['tls_dir']}/ca.crt", "sslcert": pem, "sslkey": pem}
+        yield _build_upgrade_task(host, upgrade, action, COPY_MODULE, reverse_address=address, **arguments)
+
+    return Step(name, hosts, list_tasks)
+
+
+def manage_reverse_slots(name: str, hosts: Sequence[str], slots: Sequence[Values], state: str) -> Step:
+    """Return the step that copies the slots to the replicas, so that they survive a failover, or drops them everywhere."""
+    return include_upgrade_tasks(name, hosts, "manage_slots", slots=[{**slot, "state": state} for slot in slots])
 
 
 @step("Suppress the alerts for PostgreSQL until the playbook has finished")
@@ -225,8 +251,8 @@ def set_current_passwords(host: StepHost) -> Tasks:
 
 
 @step("Remove the logical replication objects and the upgrade's entry in ignore_slots")
-def disable_logical_replication(host: StepHost, upgrade: ObservedUpgrade) -> Tasks:
+def disable_logical_replication(host: StepHost, upgrade: ObservedUpgrade, action: str = "tidy") -> Tasks:
     """Patroni would drop the slots of other consumers if the declared entries were removed too."""
-    yield _build_upgrade_task(host, upgrade, "tidy", COPY_MODULE)
+    yield _build_upgrade_task(host, upgrade, action, COPY_MODULE)
     config = {"ignore_slots": host.plan["patroni"]["dynamic"].get("ignore_slots")}
     yield _build_patroni_task(host, "patroni_config", config=config)
