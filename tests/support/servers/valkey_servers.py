@@ -24,6 +24,8 @@ from support.servers.ports import free_ports, is_free
 from support.servers.postgresql_releases import unpack
 
 SUITES = {"8.0": "bookworm-backports", "8.1": "trixie", "9.1": "forky"}
+# Sources of an import.
+REDIS_SUITES = {"redis-7.0": "bookworm", "redis-8.0": "trixie"}
 PASSWORD = "correct-horse"
 
 
@@ -37,6 +39,8 @@ def wait_for(condition: Callable[[], bool], seconds: float = 60.0, pause: float 
 
 def fetch_binaries(version: str) -> Path:
     """Return the directory containing a version's binaries, downloading them if necessary."""
+    if version in REDIS_SUITES:
+        return unpack(REDIS_SUITES[version], "redis-server") / "run"
     return unpack(SUITES[version], "valkey-server", "valkey-tools") / "run"
 
 
@@ -108,6 +112,7 @@ class ValkeyServers:
 
     def __enter__(self) -> ValkeyServers:
         self.programs = fetch_binaries(self.version)
+        self.product = "redis" if self.version in REDIS_SUITES else "valkey"
         self.directory = Path(tempfile.mkdtemp(prefix="valkey-servers-"))
         self.certificates = create_certificates(self.directory / "tls") if self.secure else None
         (self.directory / "users.acl").write_text(f"user default off\nuser admin on >{PASSWORD} ~* &* +@all\n")
@@ -138,7 +143,7 @@ class ValkeyServers:
         (directory / "valkey.conf").write_text("\n".join(words) + "\n")
         with (directory / "log").open("ab") as log:
             # The kernel ends a server whose test run was killed.
-            command = ["setpriv", "--pdeathsig", "KILL", str(self.programs / "valkey-server")]
+            command = ["setpriv", "--pdeathsig", "KILL", str(self.programs / f"{self.product}-server")]
             self.processes[port] = subprocess.Popen([*command, str(directory / "valkey.conf")], stdout=log, stderr=log)
 
     def kill(self, port: int) -> None:
@@ -188,8 +193,8 @@ class ValkeyServers:
             "tls-cert-file": str(self.certificates.combined),
             "tls-key-file": str(self.certificates.combined),
             "aclfile": str(self.directory / "users.acl"),
-            "primaryuser": "admin",
-            "primaryauth": PASSWORD,
+            "masteruser": "admin",
+            "masterauth": PASSWORD,
         }
 
     @property
@@ -207,7 +212,7 @@ class ValkeyServers:
 
     def cli(self, port: int, *words: str, check: bool = True) -> str:
         """Run valkey-cli against a port (0: words name the server) and return its output."""
-        command = [str(self.programs / "valkey-cli"), "--no-auth-warning"]
+        command = [str(self.programs / f"{self.product}-cli"), "--no-auth-warning"]
         if self.certificates is not None:
             combined = str(self.certificates.combined)
             command += ["--tls", "--cacert", str(self.certificates.ca), "--cert", combined, "--key", combined]
