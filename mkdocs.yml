@@ -92,6 +92,8 @@ nav:
           - renumber.md
           - destroy.md
       - Migrate:
+          - import_postgresql.md
+          - import_valkey.md
           - adopt.md
           - kubernetes.md
       - Event stores:
@@ -115,6 +117,7 @@ nav:
       - runbooks/etcd-quorum.md
       - runbooks/host-lost.md
       - runbooks/host-resources.md
+      - runbooks/import.md
       - runbooks/logical-slots.md
       - runbooks/monitoring.md
       - runbooks/no-primary.md
@@ -156,6 +159,7 @@ nav:
       - benchmarks/backup.md
       - benchmarks/events.md
       - benchmarks/faults.md
+      - benchmarks/import.md
       - benchmarks/pools.md
       - benchmarks/recovery.md
       - benchmarks/runs.md

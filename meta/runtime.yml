@@ -25,6 +25,7 @@ action_groups:
     - _failover_drill
     - _valkey_flush
     - _valkey_identity
+    - _valkey_import
     - _valkey_sentinel
     - valkey_backup
     - valkey_cluster
@@ -54,9 +55,11 @@ plugin_routing:
     _pgbackrest_restore: &background
       action_plugin: holdfast.persistence._background
     _pgbackrest_backup: *background
+    _postgresql_import: *background
     _postgresql_upgrade: *background
     _postgresql_upgrade_copy: *background
     _postgresql_upgrade_rehearsal: *background
+    _valkey_import: *background
     # All other modules use only the bytecode cache.
     _akka_azure_migrate: &short
       action_plugin: holdfast.persistence._run_module

@@ -31,7 +31,7 @@
     # The archive is temporary and is deleted at the end, so it does not count as a change.
     - name: Read new events and snapshots from Azure
       holdfast.persistence._akka_azure_migrate:
-        connection_string: "{{ __options.akka_azure_migrate_connection_string
+        connection_string: "{{ lookup('holdfast.persistence._secret_value', __options.akka_azure_migrate_connection_string)
           or ('' if __options.akka_azure_migrate_account else lookup('ansible.builtin.env', 'AZURE_STORAGE_CONNECTION_STRING')) or omit }}"
         account: "{{ __options.akka_azure_migrate_account or omit }}"
         table: "{{ __options.akka_azure_migrate_table }}"

@@ -1,6 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Stops the restores, backups, drills and upgrade steps that playbooks have started; see docs/progress.md.
+# Stops the restores, backups, drills, imports and upgrade steps that playbooks have started; see docs/progress.md.
 # It takes no run lock, because the run that it stops may still hold that.
 - name: Validate playbook variables
   ansible.builtin.import_playbook: _common/validate.yml
@@ -8,7 +8,7 @@
     __playbook: cancel
 
 - name: Cancel long-running work
-  hosts: "backup:postgresql{{ ':!__left_out' if '__left_out' in groups else '' }}"
+  hosts: "backup:postgresql:valkey{{ ':!__left_out' if '__left_out' in groups else '' }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true

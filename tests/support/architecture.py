@@ -22,7 +22,15 @@ UTILS = "module_utils"
 LAYERS = {
     "controller": {"action", "callback", "doc_fragments", "filter", "lookup", "plugin_utils"},
     "modules": {"modules"},
-    "features": {"events", "failover_drill", "fast_failover", "monitoring", "postgresql_upgrade"},
+    "features": {
+        "events",
+        "failover_drill",
+        "fast_failover",
+        "monitoring",
+        "postgresql_import",
+        "postgresql_upgrade",
+        "valkey_import",
+    },
     "backup": {"backup"},
     "engines": {"etcd", "haproxy", "patroni", "pgbackrest", "pgbouncer", "postgresql", "valkey"},
     "host primitives": {"host", "bytecode", "errors", "formatting", "health", "module_runner", "reserved_users"},

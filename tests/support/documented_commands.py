@@ -95,7 +95,7 @@ def _parse(place: str, text: str) -> Command:
         if word in _WITH_ARGUMENT:
             value = next(waiting)
             if word in ("-e", "--extra-vars"):
-                variables.update(_parse_variables(value))
+                variables.update({} if value.startswith("@") else _parse_variables(value))
             elif word == "--tags":
                 tags += value.split(",")
             if word not in ("-i", "--inventory"):

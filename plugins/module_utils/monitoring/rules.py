@@ -134,6 +134,9 @@ RULES_BY_COMPONENT = {
         Rule("replica_identity", WARNING, "member", "drift", "Every published table has a replica identity."),
         Rule("collation_version", WARNING, "member", "drift", "No index was built with an outdated collation version."),
         Rule("password_expiry", WARNING, "member", "drift", "No user's password expires within the next 30 days."),
+        Rule("import_replicating", EITHER, "member", "import", "Every unfinished import follows its source and has not blocked it."),
+        Rule("import_retained_wal", CRITICAL, "member", "import",
+             "No import makes its source keep half of `import_max_retained_wal` or of its `max_slot_wal_keep_size`."),
         Rule("undeclared_logins", INFO, "member", "", "Only declared users can log in."),
     ),
     "etcd": (

@@ -20,6 +20,8 @@ MARKER = "holdfast.clone"
 LOCK_TIMEOUT = "1min"
 # Without a slot name, DROP SUBSCRIPTION leaves the publisher alone. The catalog is shared, and covers closed databases too.
 DETACH_SUBSCRIPTIONS = "UPDATE pg_catalog.pg_subscription SET subenabled = false, subslotname = NULL"
+# Otherwise, rolling back an import in the clone would drop the slot that the original cluster uses.
+FORGET_IMPORTS = "DROP SCHEMA IF EXISTS holdfast_import CASCADE"
 # Unmasked WAL must not be archived. VACUUM FULL keeps the old row versions that an autovacuum worker's snapshot can still see.
 PARAMETERS = {"archive_mode": "off", "autovacuum": "off"}
 # The source's prepared transactions have the same effect on VACUUM FULL, and committing one later would add unmasked rows.

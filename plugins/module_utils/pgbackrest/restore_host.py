@@ -460,6 +460,7 @@ def _detach_clone_from_source(server: LocalPostgresServer, options: CloneOptions
     """Disable subscriptions and scheduled jobs, and run clone_sql."""
     client = replace(server.client, settings={"lock_timeout": clone.LOCK_TIMEOUT})
     client.execute(clone.DETACH_SUBSCRIPTIONS)
+    client.execute(clone.FORGET_IMPORTS)
     # A connection limit of -2 marks a database whose DROP was interrupted.
     databases = client.fetch_column("SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2")
     for database in databases:

@@ -36,14 +36,14 @@ REPOSITORY = {
 
 
 _CONFIRMATIONS = (
-    "adopt", "demote", "destroy", "drill", "expire", "new_cluster", "no_rollback", "promote", "recover_secrets", "restore", "retire",
-    "revoke", "secrets", "upgrade",
+    "adopt", "demote", "destroy", "drill", "expire", "import", "new_cluster", "no_rollback", "promote", "recover_secrets", "restore",
+    "retire", "revoke", "secrets", "upgrade",
 )  # fmt: skip
 _SQL_NAMES = (
     "akka_azure_migrate_database", "akka_azure_migrate_schema", "akka_azure_migrate_snapshot_schema", "akka_export_database",
     "akka_export_schema", "akka_export_snapshot_schema", "akka_import_database", "akka_import_schema", "akka_import_snapshot_schema",
-    "events_export_database", "events_export_schema", "events_import_database", "events_import_schema", "reconnect_pools_database",
-    "restore_database", "restore_into",
+    "events_export_database", "events_export_schema", "events_import_database", "events_import_schema", "import_database",
+    "reconnect_pools_database", "restore_database", "restore_into",
 )  # fmt: skip
 _CONTROLLER_PATHS = (
     "akka_azure_migrate_dir", "akka_import_identity", "endpoints_dir", "events_import_identity", "kubernetes_dir",
@@ -89,6 +89,10 @@ OPTIONS: dict[str, Syntax] = {
     "events_export_until": g.LINE,
     "events_import_accept_locks": [g.NUMBER],
     "events_import_archive": g.WORD,
+    "import_reverse_host": g.HOST,
+    "import_roles": FreeFormMapping(g.IDENTIFIER, g.IDENTIFIER),
+    "import_source": g.PASSPHRASE,
+    "import_source_ca": g.TEXT,
     "init_cluster_name": g.CLUSTER,
     "init_hosts": [g.LINE],
     "init_virtual_ip": g.ADDRESS,

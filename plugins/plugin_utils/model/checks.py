@@ -88,7 +88,7 @@ def _build_postgresql_queries(cluster: Cluster, host: ClusterHost) -> dict[str, 
             "candidates": {"url": cluster.list_member_urls(host, "postgresql", "patroni")},
         },
         "member": patroni.build_server_check_options(host),
-        **{name: {"login_port": host.ports["postgresql"]} for name in ("requirements", "queries", "tuning")},
+        **{name: {"login_port": host.ports["postgresql"]} for name in ("requirements", "queries", "tuning", "imports")},
         "replication": patroni.build_replication_check_args(cluster, host),
     }
     if cluster.list_host_names("balancer"):

@@ -262,6 +262,8 @@ def _define_postgresql_alerts(timing: AlertTiming) -> list[Alert]:
         ),
         _alert_on_finding("PostgreSQLPasswordExpiring", "password_expiry", 15 * MINUTE, "warning", "drift"),
         _alert_on_finding("PostgreSQLOldDataRetained", "data_retained", 15 * MINUTE, "warning", "disk-full"),
+        _alert_on_finding("PostgreSQLImportStopped", "import_replicating", 15 * MINUTE, "warning", "import"),
+        _alert_on_finding("PostgreSQLImportRetainsWAL", "import_retained_wal", MINUTE, "critical", "import"),
         _alert_on_finding("PostgreSQLSlotUnused", "slot_active", 30 * MINUTE, "warning", "disk-full"),
         _alert_on_finding(
             "PostgreSQLSlotAtRisk", "slot_lag|slot_missing|slot_undeclared", 15 * MINUTE, "warning", "logical-slots"

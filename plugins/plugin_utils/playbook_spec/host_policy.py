@@ -17,7 +17,7 @@ class HostPolicy:
     """The `hosts` key of a playbook specification. A playbook without this key is read-only and runs on any subset of hosts.
 
     uses: the target hosts, which must be reachable unless they are in cluster_hosts_down.
-    requires: the hosts that must not be down. Both accept groups, `all` or `first backup host`; requires also accepts `etcd quorum`.
+    requires: the hosts that must not be down. Both accept groups, `all` or `first GROUP host`; requires also accepts `etcd quorum`.
     `all` means the collection's groups; `every host` also includes hosts outside those groups.
     limit: the target hosts that --limit may exclude: `none`, `running` or `any`.
     """
@@ -32,7 +32,7 @@ def expand_host_selectors(selectors: Collection[str], groups: Groups) -> list[st
     found = {name for group in GROUPS if group in selectors or "all" in selectors for name in groups.get(group, ())}
     if "every host" in selectors:
         found.update(set(groups["all"]).difference(*(groups.get(group, ()) for group in UNMANAGED_GROUPS)))
-    found.update(groups.get("backup", ())[:1] if "first backup host" in selectors else ())
+    found.update(name for group in GROUPS if f"first {group} host" in selectors for name in groups.get(group, ())[:1])
     return [name for name in groups["all"] if name in found]
 
 

@@ -62,6 +62,8 @@ CAUSES: dict[str, list[Series]] = {
     "PostgreSQLSettingDrift": name_finding_series("setting_drift", "warning"),
     "PostgreSQLTablesAtRisk": name_finding_series("unlogged_tables", "warning"),
     "PostgreSQLPasswordExpiring": name_finding_series("password_expiry", "warning"),
+    "PostgreSQLImportStopped": name_finding_series("import_replicating", "warning"),
+    "PostgreSQLImportRetainsWAL": name_finding_series("import_retained_wal", "critical"),
     "PostgreSQLOldDataRetained": name_finding_series("data_retained", "warning"),
     "ValkeyRejectsWrites": name_finding_series("writes_rejected"),
     "ValkeyPrimaryUnavailable": name_finding_series("primary_missing"),

@@ -33,6 +33,9 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql_up
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql_upgrade.logical.replication_objects import (
     ReplicationObjects,
 )
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql_upgrade.logical.schema import (
+    refresh_views,
+)
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql_upgrade.server import PostgresServer
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql_upgrade.stages import COPY_NAME
 from support.privilege_traps import RECORDER, SHADOWS, TABLE, parse_callers
@@ -328,8 +331,7 @@ ALTER TABLE secured ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY; INSERT 
 @pytest.mark.parametrize("query", ["SELECT normalized(name) FROM names", "TABLE secured"])
 def test_upgrade_refreshes_a_view_as_its_owner_would(shop: Shop, old: PostgresServer, query: str) -> None:
     shop.define(f"{UNQUALIFIED} {SECURED} CREATE MATERIALIZED VIEW summary AS {query} WITH NO DATA")
-    source = SimpleNamespace(query=lambda *_: {"views": ["public.summary"]})
-    initial_sync.InitialSync._refresh_views(cast("Any", SimpleNamespace(_old=source, _new=old)), "shop")
+    refresh_views(old, "shop", ["public.summary"])
     assert shop.server.query("SELECT count(*) FROM summary", "shop") == 1
     assert "superuser" not in shop.callers().get("unqualified", ())
 

@@ -61,7 +61,7 @@ class TargetServer:
 
     def has_user_relations(self, database: str) -> bool:
         """Return whether a database has tables, views or sequences that belong to no extension."""
-        return bool(self.client.fetch_value(_USER_RELATIONS, database))
+        return bool(self.client.fetch_value(USER_RELATIONS, database))
 
     def run_dump_script(self, script: str, database: str) -> None:
         """Run the output of pg_dump in one transaction."""
@@ -126,12 +126,13 @@ def load_dump(
     if check:
         return {"database": into, "replaces": used}
     with _restore_to_temporary_database(server, desired, dump, into) as name:
-        kept = _swap_databases(server, name, into, exists)
+        kept = name_replaced_database(into) if exists else ""
+        swap_databases(server.client, name, into, kept)
     warnings = _start_job_schedulers(server, dump, into)
     return {"database": into, "replaces": used, "kept": kept, "tables": len(dump.toc.tables), "warnings": warnings}
 
 
-_USER_RELATIONS = """
+USER_RELATIONS = """
 SELECT 1 FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
 WHERE n.nspname NOT LIKE 'pg\\_%' AND n.nspname <> 'information_schema' AND c.relkind IN ('r', 'p', 'v', 'm', 'S', 'f')
 AND NOT EXISTS (SELECT 1 FROM pg_depend d WHERE d.objid = c.oid AND d.deptype = 'e') LIMIT 1
@@ -181,7 +182,7 @@ def _restore_to_temporary_database(
 _TIMESCALEDB = "SELECT extnamespace::regnamespace FROM pg_catalog.pg_extension WHERE extname = 'timescaledb'"
 
 
-_EXTENSION_TABLES = f"""
+EXTENSION_TABLES = f"""
 SELECT {TABLE_NAME} FROM pg_depend JOIN pg_class c ON c.oid = objid JOIN pg_namespace n ON n.oid = relnamespace
 WHERE classid = c.tableoid AND deptype = 'e'
 """
@@ -199,7 +200,7 @@ def _split_toc_by_owner(
     server: TargetServer, dump: Dump, database: str, entries: Sequence[str]
 ) -> tuple[dict[str, list[str]], list[str]]:
     """Return the entries that load an application's tables, by owner, and those that are left to the superuser."""
-    rows = group_data_by_owner(dump.toc, entries, set(server.client.fetch_column(_EXTENSION_TABLES, database)))
+    rows = group_data_by_owner(dump.toc, entries, set(server.client.fetch_column(EXTENSION_TABLES, database)))
     taken = {line for lines in rows.values() for line in lines}
     return rows, [line for line in entries if line not in taken]
 
@@ -240,23 +241,26 @@ def _start_job_schedulers(server: TargetServer, dump: Dump, database: str) -> li
     return []
 
 
-def _swap_databases(server: TargetServer, name: str, into: str, exists: bool) -> str:
-    """Atomically swap in the restored database. Return the new name of the previous database, if any."""
-    kept = _append_database_name_suffix(into, f"_before_{clock.get_utc_time():%Y%m%dT%H%M%S}") if exists else ""
-    renames = [f"ALTER DATABASE {quote_identifier(into)} RENAME TO {quote_identifier(kept)}"] if exists else []
+def name_replaced_database(name: str) -> str:
+    """Return the name under which a database that is replaced now is kept."""
+    return _append_database_name_suffix(name, f"_before_{clock.get_utc_time():%Y%m%dT%H%M%S}")
+
+
+def swap_databases(client: SqlClient, name: str, into: str, kept: str) -> None:
+    """Atomically rename the database `name` to `into`, and the previous one to `kept` unless that is empty. Raises SqlError."""
+    renames = [f"ALTER DATABASE {quote_identifier(into)} RENAME TO {quote_identifier(kept)}"] if kept else []
     renames.append(f"ALTER DATABASE {quote_identifier(name)} RENAME TO {quote_identifier(into)}")
     names = f"({quote_literal(name)}, {quote_literal(into)})"
     end = f"SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname IN {names} AND pid <> pg_backend_pid()"
     swap = f"BEGIN;\n{end};\n{';'.join(renames)};\nCOMMIT;"
     # A client can reconnect before the rename. No database lock prevents that, so terminate it on the next attempt.
     retry(
-        lambda: server.client.execute(swap),
+        lambda: client.execute(swap),
         OperationError,
         SWAP_SECONDS,
         0.2,
         lambda error: "being accessed by other users" in str(error),
     )
-    return kept
 
 
 def _load_data_only(server: TargetServer, dump: Dump, into: str, exists: bool, check: bool) -> dict[str, Any]:

@@ -11,6 +11,7 @@ from typing import Any
 from ...errors import OperationError
 from ...host.progress.command import run_program
 from ...patroni.cluster import PatroniMember
+from ...postgresql.admin_session import IMPORT_NAME
 from ...postgresql.client import SqlClient, build_tls_parameters
 from ...postgresql.sql import TABLE_NAME, quote_literal
 from ..scheduling import context as contexts
@@ -68,7 +69,8 @@ def _list_databases(context: BackupContext, candidates: Sequence[PatroniMember],
     for member in candidates:
         try:
             existing = build_dump_client(context, member.host).fetch_column(
-                "SELECT datname FROM pg_database WHERE datallowconn AND NOT datistemplate ORDER BY 1",
+                # The database of an unfinished import is closed to everyone.
+                f"SELECT datname FROM pg_database WHERE datallowconn AND NOT datistemplate AND datname !~ '^{IMPORT_NAME}$' ORDER BY 1",
             )
         except OperationError as error:
             errors.append(str(error))
@@ -161,9 +163,9 @@ FROM pg_database d WHERE datname = {name}
 """
 
 
-def read_database_properties(client: SqlClient, name: str) -> dict[str, Any]:
-    """Return a database's owner, locale, settings and privileges. Raises OperationError."""
-    return dict(client.fetch_value(_PROPERTIES.format(name=quote_literal(name))))
+def read_database_properties(client: SqlClient, name: str, through: str = "postgres") -> dict[str, Any]:
+    """Return a database's owner, locale, settings and privileges, connecting to the database `through`. Raises OperationError."""
+    return dict(client.fetch_value(_PROPERTIES.format(name=quote_literal(name)), through))
 
 
 def _dump_globals(context: BackupContext, client: SqlClient, directory: str) -> None:

@@ -63,7 +63,7 @@ def build_cluster_status(
     addresses, zones: values by host name.
     engines: the engines in the inventory (etcd, patroni, valkey).
     answers: results by query (host, haproxy, pgbouncer and the engines), one per host in the order of `addresses`, empty if the host
-        was not queried. The keys routes, served, backup, programs and trends are optional.
+        was not queried. The keys routes, served, backup, programs, imports and trends are optional.
     declared: the expected Patroni timings, in seconds.
     ca_digests: digests of the controller's CA certificates.
     group_sizes: the number of hosts in each inventory group.
@@ -76,6 +76,9 @@ def build_cluster_status(
             addresses.items(), answers["host"], served, programs, strict=True
         )
     ]
+    for host, answer in zip(hosts, answers.get("imports") or (), strict=False):
+        # A server that does not respond is reported in the PostgreSQL section.
+        host["work"] += (answer.get("result") or {}).get("work", ())
     by_engine = {
         engine: next(filter(None, answers[engine]), NO_HOST) if engine in engines else None for engine in ENGINES
     }

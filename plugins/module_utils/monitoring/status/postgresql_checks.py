@@ -19,10 +19,11 @@ from ...formatting import format_size
 from ...health import Finding
 from ...host.files.content import read_text
 from ...postgresql import logical_slots
-from ...postgresql.admin_session import DATABASES, LOGIN_OPTIONS, connect_local
+from ...postgresql.admin_session import DATABASES, LOGIN_OPTIONS, build_local_client, connect_local
 from ...postgresql.client import Connection, SqlError
 from ...postgresql.schema_privileges import NO_REPLICA_IDENTITY
 from ...postgresql.settings import SettingDefinition, normalize_value
+from ...postgresql_import.status import check_import, read_import_status
 from ...postgresql_upgrade import stages
 from ...postgresql_upgrade.queries import COLLATED_OBJECTS
 
@@ -94,6 +95,7 @@ def check_local_server(options: Mapping[str, Any]) -> list[Finding]:
         logins = dict(connection.fetch_rows(LOGINS))
         databases = connection.fetch_column(DATABASES)
     findings += check_password_expiry(logins)
+    findings += (finding for one in read_import_status(build_local_client(options)) for finding in check_import(one))
     if undeclared := sorted(logins.keys() - {*options["users"], *reserved_users.POSTGRESQL}):
         remedy = "Add the users to patroni_users, or declare them with `state: absent` to remove them."
         found = f"{_join_first_names(undeclared)} can log in"

@@ -156,6 +156,18 @@ def _build_tuning_query() -> StatusQuery:
     return StatusQuery(lambda options: {"parameters": postgresql_checks.read_tuned_parameters(options)}, LOGIN_OPTIONS)
 
 
+def _build_imports_query() -> StatusQuery:
+    from ...postgresql.admin_session import LOGIN_OPTIONS, build_local_client
+    from ...postgresql_import.status import read_import_status
+
+    return StatusQuery(
+        lambda options: {
+            "work": [{"text": one.summary_line} for one in read_import_status(build_local_client(options))]
+        },
+        LOGIN_OPTIONS,
+    )
+
+
 def _build_etcd_query() -> StatusQuery:
     from ...etcd import observe
 

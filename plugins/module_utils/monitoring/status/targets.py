@@ -12,7 +12,7 @@ from ...patroni.preconditions import list_blocking_rule_ids
 # Maps the name of each selected query to the options that override those in `cluster_plan`.
 QuerySelection = dict[str, dict[str, Any]]
 
-STATUS_QUERIES = ("host", "haproxy", "pgbouncer", "backup", "patroni", "routes", "etcd", "valkey")
+STATUS_QUERIES = ("host", "haproxy", "pgbouncer", "backup", "patroni", "routes", "etcd", "valkey", "imports")
 OPTIONAL_QUERIES = {
     # The served certificates and the sources of restarts, which the status tables do not show.
     "details": ("served",),
