@@ -8,6 +8,9 @@
   become: true
   any_errors_fatal: true
   tags: [always]
+  vars:
+    # If the playbook is imported under a false condition, Ansible still evaluates delegate_to, and needs the loop for that.
+    __store_hosts: "{{ __playbook_spec.store_hosts | default([]) }}"
   tasks:
     - name: Validate variable names and types
       holdfast.persistence._playbook_spec:
@@ -31,7 +34,7 @@
     - name: Prepare to reach the lock hosts that --limit excludes
       ansible.builtin.import_tasks: tasks/prepare_delegation.yml
       vars:
-        __find_candidates: "{{ __playbook_spec.store_hosts | difference(ansible_play_hosts) }}"
+        __find_candidates: "{{ __store_hosts | difference(ansible_play_hosts) }}"
 
     - name: Check that the host is reachable and belongs to this cluster
       holdfast.persistence._verify_cluster_identity:
@@ -45,8 +48,8 @@
         step: fetch
       delegate_to: "{{ item }}"
       loop: >-
-        {{ __playbook_spec.store_hosts | intersect([inventory_hostname])
-           + (__playbook_spec.store_hosts | difference(ansible_play_hosts) if inventory_hostname == ansible_play_hosts[0] else []) }}
+        {{ __store_hosts | intersect([inventory_hostname])
+           + (__store_hosts | difference(ansible_play_hosts) if inventory_hostname == ansible_play_hosts[0] else []) }}
 
     - name: Open the secret store
       holdfast.persistence._secret_store:

@@ -35,3 +35,12 @@ def test_failed_backup_host_stops_the_other_hosts(tmp_path: Path) -> None:
     done = subprocess.run(command, cwd=tmp_path, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
     assert "unfinished because it failed on backup1" in done.stdout + done.stderr
     assert "recorded as complete" not in done.stdout
+
+
+def test_validation_is_skipped_in_a_playbook_that_is_imported_under_a_false_condition(tmp_path: Path) -> None:
+    """update.yml imports switchover.yml and reboot.yml in this way."""
+    plays = [{"ansible.builtin.import_playbook": str(ROOT / "playbooks/_common/validate.yml"), "when": False}]
+    (tmp_path / "play.json").write_text(json.dumps(plays))
+    command = [Path(sys.executable).with_name("ansible-playbook"), "--inventory=node1,", tmp_path / "play.json"]
+    done = subprocess.run(command, cwd=ROOT, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
