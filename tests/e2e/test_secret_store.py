@@ -64,8 +64,10 @@ def test_controllers_share_one_store(lab: Lab, tmp_path: Path) -> None:
         done.failures.count("No vault password opens the secret store in backup1:") == 1 and read_copies(lab) == copies
     )
     write_secrets(lab.secrets, etcd_root=FIRST)
-    done = lab.play("secrets", "--limit=all", secrets_export=["etcd_*"], environment=use_passphrase(new))
-    assert "are ignored, because the secret store has other values for etcd_root" in done.stderr
+    # The JSON callback loses this warning.
+    readable = {**use_passphrase(new), "ANSIBLE_STDOUT_CALLBACK": "holdfast.persistence.readable"}
+    done = lab.play("secrets", "--limit=all", secrets_export=["etcd_*"], environment=readable)
+    assert "are ignored, because the secret store has other values for etcd_root" in " ".join(done.stderr.split())
     assert (lab.secrets / "export/etcd_root").read_text() == f"{SECOND}\n"
     assert read_copies(lab) == copies - {first} == {(lab.secrets / "secrets.vault").read_text()}
     view: list[str | Path] = ["ansible-vault", "view", lab.secrets / "secrets.vault"]
