@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import dataclasses
+import re
 from collections.abc import Iterator
 from functools import partial
 from typing import Any
@@ -143,12 +144,11 @@ def test_rollback_after_a_failover_returns_every_write(lab: Lab, database: Datab
     # Up to PostgreSQL 15, only a superuser can subscribe.
     database.source.query(f"CREATE ROLE mover SUPERUSER LOGIN PASSWORD '{PASSWORD}'")
     options = {"import_source": database.options["import_source"].replace("legacy", "mover"), "import_reverse": True}
-    assert (
-        "which restarts every member"
-        in lab.play("import_postgresql", "--check", expect="failure", **database.options | options).failures
-    )
-    parameters = {
-        "patroni_parameters": {"max_wal_size": "1GB", "max_slot_wal_keep_size": "1GB", "wal_level": "logical"}
+    failures = lab.play("import_postgresql", "--check", expect="failure", **database.options | options).failures
+    assert "which restarts every member" in failures
+    parameters: dict[str, Any] = {
+        "patroni_parameters": {"max_wal_size": "1GB", "max_slot_wal_keep_size": "1GB", "wal_level": "logical"},
+        "patroni_hba": re.findall(r'Add "(.*?)" to patroni_hba', failures)[:1],
     }
     for playbook in ("site", "update"):
         lab.play(playbook, **parameters)
@@ -167,7 +167,8 @@ def test_rollback_after_a_failover_returns_every_write(lab: Lab, database: Datab
     assert postgresql_import.list_differences(source, partial(lab.connect, port=5000, database=kept)) == []
     slots = "SELECT count(*) FROM pg_replication_slots WHERE slot_type = 'logical'"
     assert [lab.sql(slots, host=name) for name in lab.hosts] == ["0"] * len(lab.hosts)
-    assert "holdfast_reverse" not in lab.hosts["node1"].check_output(
+    assert lab.sql("SELECT count(*) FROM pg_roles WHERE rolname ~ '^holdfast_reverse'") == "0"
+    assert "holdfast_reverse_" not in lab.hosts["node1"].check_output(
         "patronictl -c /etc/patroni/config.yml show-config"
     )
 

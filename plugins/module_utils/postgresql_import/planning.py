@@ -17,6 +17,7 @@ from ..formatting import format_count, format_duration, format_size, list_unacce
 from ..postgresql.admin_session import IMPORT_NAME
 from ..postgresql_upgrade.logical import prerequisites as restrictions
 from ..postgresql_upgrade.logical.prerequisites import join_truncated
+from .queries import REVERSE_GROUP
 from .roles import RoleMapping
 
 OLDEST_VERSION = 13
@@ -240,6 +241,12 @@ def find_reverse_obstacles(source: Mapping[str, Any], target: Mapping[str, Any],
     if target["wal_level"] != "logical":
         remedy = "Set it in patroni_parameters, and run site.yml and then update.yml, which restarts every member"
         yield "", f"import_reverse needs wal_level=logical in this cluster. {remedy}"
+    if not target["admits_source"]:
+        remedy = f'Add "hostssl all +{REVERSE_GROUP} all scram-sha-256" to patroni_hba, and run site.yml'
+        yield (
+            "",
+            f"This cluster requires a client certificate, which the source cannot present for import_reverse. {remedy}",
+        )
     if is_offline:
         yield "", "import_reverse cannot be combined with a dump and restore. Unset it"
 

@@ -41,8 +41,17 @@ SELECT json_build_object(
     OR oid IN (SELECT attcollation FROM pg_attribute UNION SELECT typcollation FROM pg_type)))
 ) FROM pg_database d, pg_roles r WHERE datname = current_database() AND rolname = current_user"""
 
-TARGET = """
+# The source has no client certificate. pg_hba.conf can exempt its temporary role through this group.
+REVERSE_GROUP = "holdfast_reverse"
+CREATE_REVERSE_GROUP = f"DO 'BEGIN CREATE ROLE {REVERSE_GROUP}; EXCEPTION WHEN duplicate_object THEN END'"
+DROP_UNUSED_REVERSE_GROUP = f"""DO $$BEGIN
+  IF NOT EXISTS (SELECT FROM pg_auth_members WHERE roleid = to_regrole('{REVERSE_GROUP}')) THEN DROP ROLE IF EXISTS {REVERSE_GROUP}; END IF;
+END$$"""
+
+TARGET = f"""
 SELECT json_build_object(
+  'admits_source', EXISTS (SELECT FROM pg_hba_file_rules WHERE type <> 'local' AND auth_method <> 'reject'
+    AND user_name && ARRAY['all', '+{REVERSE_GROUP}'] AND coalesce(options::text, '') !~ 'clientcert'),
   'version', current_setting('server_version_num')::int / 10000,
   'wal_level', current_setting('wal_level'),
   'roles', (SELECT json_object_agg(rolname, rolsuper) FROM pg_roles),

@@ -27,6 +27,7 @@ def prepare(copy: DatabaseCopy) -> str:
     copy.save(reverse_tables=copy.target.query(shared_queries.COLUMNS_HASH, copy.name))
     _update_patroni(copy, replication.slot, is_wanted=True)
     replication.publish(omitted=copy.source.query(queries.SOURCE)["extension_tables"])
+    copy.target.query(f"{queries.CREATE_REVERSE_GROUP}; GRANT {queries.REVERSE_GROUP} TO {copy.record.reverse_name}")
     try:
         replication.subscribe(address)
     except SqlError as error:
@@ -57,6 +58,7 @@ def stop(copy: DatabaseCopy, *, is_source_blocked: bool = False) -> None:
             replication.copy_sequences()
     _update_patroni(copy, replication.slot, is_wanted=False)
     replication.unpublish()
+    copy.target.query(queries.DROP_UNUSED_REVERSE_GROUP)
     copy.save(reverse_tables="")
 
 
