@@ -2,7 +2,7 @@
 """An S3 store as docs/backup.md wants it, with versions, object lock and two keys: moto, over HTTPS. object_stores.locked runs it.
 
 `serve ADDRESS PORT CERTIFICATE KEY ACTIONS...`: the hosts' key may do these actions, the owner's key everything; both are printed as JSON.
-`versions PLACE...`, `erase PLACE...`, `undelete PLACE...`: what people do to the bucket, with the key of that place.
+`versions PLACE...`: print the bucket's versions, with the key of that place.
 """
 
 from __future__ import annotations
@@ -15,7 +15,6 @@ from typing import Any
 
 import boto3
 from botocore.config import Config
-from botocore.exceptions import ClientError
 from moto import settings
 from moto.server import DomainDispatcherApplication, create_backend_app
 from werkzeug.serving import ThreadedWSGIServer
@@ -82,36 +81,6 @@ def print_versions(*place: str) -> None:
     print(json.dumps([[found["Key"], found["VersionId"]] for page in pages for found in page.get("Versions", [])]))
 
 
-def erase_versions(*place: str) -> None:
-    """Try to delete the versions for good that are told on standard input; print how many went."""
-    store, gone = connect("s3", *place), 0
-    for key, version in json.load(sys.stdin):
-        for bypass in (False, True):
-            try:
-                store.delete_object(Bucket=BUCKET, Key=key, VersionId=version, BypassGovernanceRetention=bypass)
-                gone += 1
-                break
-            except ClientError as error:
-                if error.response["Error"]["Code"] != "AccessDenied":
-                    raise
-    print(gone)
-
-
-def undelete(*place: str) -> None:
-    """Remove the markers that hide objects; print how many there were."""
-    store = connect("s3", *place)
-    pages = store.get_paginator("list_object_versions").paginate(Bucket=BUCKET)
-    markers = [marker for page in pages for marker in page.get("DeleteMarkers", []) if marker["IsLatest"]]
-    for marker in markers:
-        store.delete_object(Bucket=BUCKET, Key=marker["Key"], VersionId=marker["VersionId"])
-    print(len(markers))
-
-
 if __name__ == "__main__":
-    commands: dict[str, Any] = {
-        "serve": serve,
-        "versions": print_versions,
-        "erase": erase_versions,
-        "undelete": undelete,
-    }
+    commands: dict[str, Any] = {"serve": serve, "versions": print_versions}
     commands[sys.argv[1]](*sys.argv[2:])

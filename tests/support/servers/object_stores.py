@@ -105,7 +105,7 @@ def run_stores(
     """Run both object stores, initially empty, on `address`. Data and certificates are stored in `directory`."""
     install()
     _fix_listing()
-    ca = _create_certificates(address, directory)
+    ca = create_certificates(address, directory)
     binaries = DIRECTORY / "node_modules/.bin"
     commands: list[list[str | Path]] = [
         [
@@ -157,7 +157,7 @@ def run_locked_store(
     if not python.exists():
         subprocess.run(["python3", "-m", "venv", DIRECTORY / "venv"], check=True)
     subprocess.run([python, "-m", "pip", "install", "--quiet", "--no-compile", *MOTO], check=True)
-    _create_certificates(address, directory)
+    create_certificates(address, directory)
     certificate = directory / "cert.pem"
     files = (certificate, directory / "key.pem")
     command: list[str | Path] = [python, LOCKED_STORE, "serve", address, str(port), *files, *actions]
@@ -177,7 +177,7 @@ def run_locked_store(
 @contextlib.contextmanager
 def run_minio(address: str, directory: Path, port: int = LOCKED_PORT) -> Iterator[LockedStore]:
     """Run the `minio` program on the PATH, for amounts of data that the emulators cannot hold. It keeps any bucket in `directory`."""
-    _create_certificates(address, directory)
+    create_certificates(address, directory)
     for source, name in (("cert.pem", "public.crt"), ("key.pem", "private.key")):
         (directory / name).write_bytes((directory / source).read_bytes())
     (directory / "data/locked").mkdir(parents=True, exist_ok=True)
@@ -200,7 +200,7 @@ def run_minio(address: str, directory: Path, port: int = LOCKED_PORT) -> Iterato
             process.terminate()
 
 
-def _create_certificates(address: str, directory: Path) -> str:
+def create_certificates(address: str, directory: Path) -> str:
     """Write key and certificate of a store; return the certificate that signs it, which is the same one."""
     key = ec.generate_private_key(ec.SECP256R1())
     name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, "object stores of a test")])
