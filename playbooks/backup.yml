@@ -83,7 +83,7 @@
         that: ansible_play_hosts | map('extract', hostvars, '__program_result') | map(attribute='output.made.pgbackrest.skipped', default=true) is not all
         fail_msg: >-
           PostgreSQL has no new physical backup, because none of the selected hosts ({{ ansible_play_hosts | join(', ') }}) could take one.
-          Include the primary and the backup hosts in the run. A backup host needs a repository of type host, s3 or azure.
+          Include the primary and the backup hosts in the run. A backup host needs a repository of type host, s3, azure or sftp.
         quiet: true
       run_once: true
       when:

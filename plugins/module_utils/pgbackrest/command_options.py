@@ -8,10 +8,25 @@ from typing import Any
 
 RepositoryEntry = Mapping[str, Any]
 
+SFTP_DIRECTORY = "/etc/pgbackrest-sftp"
+
+
+def build_sftp_files(entry: RepositoryEntry) -> dict[str, Any]:
+    """Return the contents of the files that an SFTP repository needs, by path. Its key_directory replaces SFTP_DIRECTORY."""
+    directory = entry.get("key_directory", SFTP_DIRECTORY)
+    names = ("private_key", "known_hosts") if entry["type"] == "sftp" else ()
+    return {f"{directory}/repo{entry['number']}_{name}": entry[name] for name in names}
+
 
 def build_storage_options(entry: RepositoryEntry) -> dict[str, Any]:
-    """Return the options, without the prefix `repoN-`, that connect to an object store. Other types have none."""
+    """Return the options, without the prefix `repoN-`, that connect to an object store or an SFTP server. Other types have none."""
     kind, values = entry["type"], {"key_type": "shared", "uri_style": "host", "port": 443, **entry}
+    if kind == "sftp":
+        key, known_hosts = build_sftp_files(entry)
+        server = {"host": entry["endpoint"], "host-port": entry.get("port", 22), "host-user": entry["user"]}
+        # pgBackRest requires a hash type even if it compares no fingerprint.
+        files = {"private-key-file": key, "known-host": known_hosts, "host-key-hash-type": "sha256"}
+        return {f"sftp-{name}": value for name, value in (server | files).items()}
     if kind not in ("s3", "azure"):
         return {}
     keys = ("bucket", "endpoint", "region") if kind == "s3" else ("account", "container")

@@ -8,8 +8,8 @@ so the files of a lost cluster never need to be removed.
 
 from __future__ import annotations
 
-import json
 import math
+import re
 import tempfile
 import time
 from collections.abc import Callable, Collection, Iterable
@@ -64,8 +64,9 @@ def read_heartbeats(run: catalog.CommandRunner, stanza: str, number: int) -> dic
     """Return the Unix time of each address's last heartbeat, by the repository's clock. Raises OperationError."""
 
     def list_directory(path: str, pattern: str) -> dict[str, Any]:
-        listing = json.loads(run([f"--repo={number}", _QUIET, f"--filter={pattern}", "--output=json", "repo-ls", path]))
-        return {name: entry for name, entry in listing.items() if name != "."}
+        return {
+            name: one for name, one in catalog.list_directory(run, number, path).items() if re.search(pattern, name)
+        }
 
     archives = [f"archive/{stanza}/{name}" for name in list_directory(f"archive/{stanza}", "^[0-9.]+-[0-9]+$")]
     listed = (

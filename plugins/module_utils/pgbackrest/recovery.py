@@ -124,7 +124,8 @@ def parse_recovery_target(kind: str, value: str) -> RecoveryTarget:
     if not text:
         raise OperationError(f"restore_type={kind} requires restore_target")
     if kind == "time":
-        return _parse_time_target(text)
+        moment = parse_timestamp(text, "restore_target")
+        return RecoveryTarget(kind, moment.strftime("%Y-%m-%d %H:%M:%S.%f+00"), moment=moment.timestamp())
     if kind == "lsn":
         try:
             position = parse_lsn(text)
@@ -144,17 +145,17 @@ def parse_recovery_target(kind: str, value: str) -> RecoveryTarget:
     return RecoveryTarget(kind, text)
 
 
-def _parse_time_target(text: str) -> RecoveryTarget:
+def parse_timestamp(text: str, variable: str) -> datetime.datetime:
+    """Return an ISO 8601 time with a UTC offset, in UTC. Raises OperationError, which names the variable."""
     try:
         moment = datetime.datetime.fromisoformat(re.sub(r"[zZ]$", "+00:00", text))
     except ValueError as error:
         raise OperationError(
-            f"restore_target {text!r} is not a valid timestamp. Expected a value such as 2026-01-31 12:00:00.5+00:00"
+            f"{variable} {text!r} is not a valid timestamp. Expected a value such as 2026-01-31 12:00:00.5+00:00"
         ) from error
     if moment.tzinfo is None:
-        raise OperationError(f"restore_target {text!r} has no UTC offset. For UTC, use {text}+00:00")
-    moment = moment.astimezone(datetime.UTC)
-    return RecoveryTarget("time", moment.strftime("%Y-%m-%d %H:%M:%S.%f+00"), moment=moment.timestamp())
+        raise OperationError(f"{variable} {text!r} has no UTC offset. For UTC, use {text}+00:00")
+    return moment.astimezone(datetime.UTC)
 
 
 def plan_recovery(

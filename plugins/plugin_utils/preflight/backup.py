@@ -21,7 +21,12 @@ from .rule import Problem, host_rule, rule
 # Key, value found, values allowed and remedy.
 _EntryError = tuple[str, str, str, str]
 # Required keys for each repository type.
-_REQUIRED_KEYS = {"s3": ("bucket", "endpoint", "region"), "azure": ("account", "container")}
+_REQUIRED_KEYS = {
+    "s3": ("bucket", "endpoint", "region"),
+    "azure": ("account", "container"),
+    "sftp": ("endpoint", "user", "private_key", "known_hosts"),
+}
+_OBJECT_STORES = ("s3", "azure")
 
 
 @host_rule("pgbackrest_repository", groups=["postgresql", "backup"])
@@ -62,8 +67,10 @@ def _find_repository_errors(host: ClusterHost, entry: Document) -> Iterator[_Ent
         if number is None or number < 1:
             yield key, repr(entry[key]), "a positive integer", "Retain at least one backup."
     yield from _find_missing_settings(entry, _REQUIRED_KEYS.get(str(kind), ()), f"for {kind} repositories")
+    yield from _find_sftp_and_lock_errors(entry)
+    yield from _find_missing_settings(entry, ["path"] * (kind == "sftp"), "for sftp repositories")
     secret = ("key", "key_secret") if kind == "s3" else ("key",)
-    if kind in _REQUIRED_KEYS and entry.get("key_type", "shared") in ("shared", "sas"):
+    if kind in _OBJECT_STORES and entry.get("key_type", "shared") in ("shared", "sas"):
         for key in secret:
             if not entry.get(key):
                 yield key, "not set", "the object store credentials, preferably stored in Ansible Vault", f"Set {key}."
@@ -99,10 +106,22 @@ def _find_repository_errors(host: ClusterHost, entry: Document) -> Iterator[_Ent
     # A wildcard certificate does not cover a bucket name with dots. Before 2.58, pgBackRest also rejects it in a path (src/config/load.c).
     version = host.facts.component_versions.get("pgbackrest", "2.58") if host.facts else "2.58"
     is_exempt = entry.get("uri_style") == "path" and versions.is_version_at_least(version, "2.58")
+    if kind == "sftp" and not versions.detect_supported_features("pgbackrest", version)["sftp"]:
+        yield "type", f"sftp with pgBackRest {version}", "pgBackRest 2.48 or later", "Use Debian 13, or another type."
     sets_verification = re.search("verify-(tls|ssl)", f"{entry.get('options')} {host.settings.pgbackrest_options}")
     if kind == "s3" and "." in str(entry.get("bucket")) and not (is_exempt or sets_verification):
         remedy = "Use another bucket, or set uri_style to path with pgBackRest 2.58 or later."
         yield "bucket", repr(entry["bucket"]), "a name without dots, which pgBackRest rejects", remedy
+
+
+def _find_sftp_and_lock_errors(entry: Document) -> Iterator[_EntryError]:
+    kind = entry.get("type")
+    if entry.get("locked") is True and kind not in _OBJECT_STORES:
+        yield "locked", f"true for type {kind}", "true only for s3 and azure", "Remove locked."
+    if kind == "sftp" and "/" in str(entry.get("endpoint", "")):
+        yield "endpoint", "a URL", "a host name or an address", "Set the port and the directory with their own keys."
+    if kind == "sftp" and "PRIVATE KEY-----" not in str(entry.get("private_key") or "PRIVATE KEY-----"):
+        yield "private_key", "text that is not a private key", "the content of a key file", "Use a lookup or a vault."
 
 
 @rule("pgbackrest_unscheduled")
@@ -117,7 +136,7 @@ def check_disk_repositories(cluster: Cluster) -> Iterator[Problem]:
                     hosts=(host.name,),
                     subject=f"{subject}.type",
                     found="'disk', which would get no scheduled backups because the backup host cannot access it",
-                    allowed="host, s3 or azure if there is a dedicated backup host",
+                    allowed="host, s3, azure or sftp if there is a dedicated backup host",
                     remedy="Mount the directory on the backup host and set type: host, or use an object store.",
                 )
 
@@ -130,7 +149,10 @@ def check_offsite_targets(cluster: Cluster) -> Iterator[Problem]:
 
 
 def _find_offsite_target_errors(target: Document) -> Iterator[_EntryError]:
-    if target.get("type") == "s3":
+    yield from _find_sftp_and_lock_errors(target)
+    if target.get("type") == "sftp":
+        yield from _find_missing_settings(target, _REQUIRED_KEYS["sftp"], "for sftp targets")
+    elif target.get("type") == "s3":
         yield from _find_missing_settings(target, ["bucket"], "for s3 targets")
         if target.get("key"):
             yield from _find_missing_settings(target, ["key_secret"], "when key is set")
@@ -147,13 +169,13 @@ def check_object_locks(cluster: Cluster) -> Iterator[Problem]:
     for host in _list_backup_job_hosts(cluster):
         for variable in ("pgbackrest_repositories", "backup_offsite"):
             for subject, entry in _list_destinations(host, variable):
-                if entry.get("type") in _REQUIRED_KEYS and entry.get("locked") is not True:
+                if entry.get("type") in _OBJECT_STORES and entry.get("locked") is not True:
                     yield Problem(
                         hosts=(host.name,),
                         subject=f"{subject}.locked",
                         found="the object store is not marked as protected against deletion",
                         allowed="versioning and object lock, so that backups deleted by a compromised host can be recovered",
-                        remedy="Enable versioning and object lock as described in docs/backup.md, then set locked: true.",
+                        remedy="Enable versioning and object lock as described in docs/immutable_backups.md, then set locked: true.",
                         warning=True,
                     )
 

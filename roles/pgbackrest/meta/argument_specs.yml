@@ -26,7 +26,7 @@ argument_specs:
           type:
             description: Repository type. V(host) is a directory on a host in the C(backup) group, and V(disk) is a directory on the PostgreSQL hosts.
             type: str
-            choices: [host, disk, s3, azure]
+            choices: [host, disk, s3, azure, sftp]
             required: true
           host:
             description:
@@ -35,7 +35,7 @@ argument_specs:
                 PostgreSQL hosts.
             type: str
           path:
-            description: Absolute path of the repository. Defaults to C(/var/lib/pgbackrest), or C(/<cluster_name>) in an object store.
+            description: Absolute path of the repository. Defaults to C(/var/lib/pgbackrest), or C(/<cluster_name>) in an object store. Required for V(sftp).
             type: str
           shared:
             description: Whether a V(disk) repository is shared by all PostgreSQL hosts, for example over NFS.
@@ -49,16 +49,25 @@ argument_specs:
             no_log: true
           locked:
             description: >-
-              Whether the object store retains deleted or overwritten objects (docs/backup.md). Preflight issues a warning unless this is V(true).
-              The lock itself is not verified.
+              Whether the object store retains deleted or overwritten objects (docs/immutable_backups.md). Preflight issues a warning unless this is
+              V(true). On S3, C(site.yml) and a daily job verify the lock.
             type: bool
-          retention_full:
+          snapshot_days:
             description: >-
-              Number of full backups to keep. With O(pgbackrest_repositories[].retention_full_type=time), this is the retention period in days. Defaults to
-              2.
+              Number of days for which the protected copy of a V(host) repository keeps deleted and overwritten files. Defaults to 7.
+              V(0) disables the copy.
+            type: int
+          snapshot_path:
+            description: Directory for the protected copy, which only root may control. Defaults to the repository's path followed by C(-snapshots).
+            type: str
+          retention_full:
+            description:
+              - Number of full backups to keep. With O(pgbackrest_repositories[].retention_full_type=time), this is the retention period in days.
+              - If neither is set, the last 30 days can be restored. If the disk runs short, the oldest backups expire sooner, but two full backups
+                are always kept.
             type: int
           retention_full_type:
-            description: Whether O(pgbackrest_repositories[].retention_full) is a backup count or a time period. Defaults to V(count).
+            description: Whether O(pgbackrest_repositories[].retention_full) is a backup count or a time period. Defaults to V(count) if that is set.
             type: str
             choices: [count, time]
           retention_diff:
@@ -74,7 +83,7 @@ argument_specs:
             description: Bucket name for an V(s3) repository.
             type: str
           endpoint:
-            description: Host name or address of the object store.
+            description: Host name or address of the object store or SFTP server.
             type: str
           region:
             description: Region of an V(s3) repository.
@@ -102,10 +111,20 @@ argument_specs:
             type: str
             choices: [host, path]
           port:
-            description: Port of the object store. Defaults to 443.
+            description: Port of the object store. Defaults to 443, or to 22 for V(sftp).
             type: int
           ca_file:
             description: Path on the hosts to the CA bundle used to verify the object store. Defaults to the system trust store.
+            type: str
+          user:
+            description: User name on an V(sftp) server.
+            type: str
+          private_key:
+            description: Content of the user's SSH private key, without a passphrase.
+            type: str
+            no_log: true
+          known_hosts:
+            description: All of the V(sftp) server's host keys, as C(ssh-keyscan) prints them. A server with any other key is rejected.
             type: str
           options:
             description: Additional pgBackRest options for this repository, without the C(repoN-) prefix.

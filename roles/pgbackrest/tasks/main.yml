@@ -10,6 +10,8 @@
       - {path: /var/log/pgbackrest, owner: postgres, mode: "0750"}
       - {path: "{{ cluster_plan.pgbackrest.spool_dir }}", owner: postgres, mode: "0750"}
       - "{{ cluster_plan.pgbackrest.directories }}"
+      - {path: /etc/pgbackrest-sftp, group: postgres, mode: "0750", only_if: "{{ cluster_plan.pgbackrest.sftp_files | length > 0 }}"}
+      - "{{ lookup('holdfast.persistence._secret_value', cluster_plan.pgbackrest.sftp_files) }}"
     programs: "{{ cluster_plan.pgbackrest.programs }}"
     units:
       - {name: logrotate.timer, enabled: true}

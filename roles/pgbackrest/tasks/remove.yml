@@ -7,5 +7,6 @@
     absent_units: [pgbackrest-server.service]
     absent_paths: >-
       {{ ['/etc/pgbackrest.conf', '/etc/systemd/system/pgbackrest-server.service', '/etc/systemd/system/pgbackrest-server.service.d/sandbox.conf']
-         + [cluster_plan.pgbackrest.spool_dir]
-         + (cluster_plan.pgbackrest.directories | map(attribute='path') if __options.destroy_repositories | default(false) else []) }}
+         + [cluster_plan.pgbackrest.spool_dir, '/etc/pgbackrest-sftp']
+         + (cluster_plan.pgbackrest.directories | map(attribute='path') | list + cluster_plan.pgbackrest.snapshot_directories
+            if __options.destroy_repositories | default(false) else []) }}

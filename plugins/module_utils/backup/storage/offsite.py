@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Off-site copies of file-based backups, transferred to object storage with rclone.
+"""Off-site copies of file-based backups, transferred to object storage or an SFTP server with rclone.
 
 The files are uploaded and verified first, and the manifest last. A copy without a manifest is ignored, so an interrupted upload is never
 listed and the next run resumes with the missing files.
@@ -46,52 +46,107 @@ _OTHER_PREFIX = "Give each cluster its own prefix in backup_offsite"
 _TAKE_OVER = "run holdfast-backup claim --take-over on the backup host"
 # A token must outlast the longest upload. It exists only in the environment of one job's rclone processes.
 SAS_LIFETIME = datetime.timedelta(days=30)
-_BASE, _CRYPT = "base", "store"
+_BASE, _CRYPT, _SOURCE = "base", "store", "source"
 _SCHEMES = ("http://", "https://")
 
 
-class OffsiteTarget:
-    """An off-site target.
+class RcloneLocation:
+    """A prefix in an object store, or a directory, that is accessed without encryption. Methods raise OperationError.
 
-    declared is its configuration entry: name, type (s3 or azure), bucket or container, prefix and credentials. With crypt_password, file
-    names and contents are encrypted on the client. With digest_key, manifests are authenticated with an HMAC.
+    declared has the keys of an entry of backup_offsite. Its type may also be `local`. With version_at, a bucket is read as it was then.
     """
 
     def __init__(self, context: BackupContext, declared: Mapping[str, Any]) -> None:
-        self.name = declared["name"]
-        self._declared = declared
-        self._context = context
+        self.name, self.is_local = declared["name"], declared["type"] == "local"
+        self._declared, self._context = declared, context
+        prefix = declared.get("prefix") or context.cluster
+        bucket = {"s3": declared.get("bucket"), "azure": declared.get("container")}.get(declared["type"])
+        self.location: str = (f"{bucket}/{prefix.strip('/')}" if bucket else prefix).rstrip("/")
+        self.base = f"{_BASE}:{self.location}"
+        self._environment = _build_rclone_environment(declared, self.base)
+
+    def run_rclone(
+        self,
+        *arguments: str,
+        seconds: float | None = None,
+        given: str | None = None,
+        source: RcloneLocation | None = None,
+    ) -> str:
+        """Run rclone with `given` as standard input and return its output. source is available as a second remote."""
+        options = ["--retries=3", "--low-level-retries=3", "--contimeout=10s", "--timeout=60s"]
+        if rate := str(self._declared.get("rate") or ""):
+            # rclone reads a bare number as KiB, and accepts no B after another unit.
+            options.append(f"--bwlimit={rate}{'B' * rate[-1].isdigit()}")
+        other = source._environment if source else {}
+        environment = {name.replace(_BASE.upper(), _SOURCE.upper()): value for name, value in other.items()}
+        environment |= self._environment
+        with tempfile.NamedTemporaryFile("w", prefix="holdfast-known-hosts-") as known_hosts:
+            # rclone takes host keys only from a file, and accepts any key without one.
+            known_hosts.write((source or self)._declared.get("known_hosts", ""))
+            known_hosts.flush()
+            os.fchmod(known_hosts.fileno(), 0o644)
+            return run_program(
+                ["rclone", *arguments, *options],
+                user=self._context.user,
+                environment={**environment, "RCLONE_SFTP_KNOWN_HOSTS_FILE": known_hosts.name},
+                seconds=seconds,
+                given=given,
+                what=f"Off-site target {self.name}: rclone {arguments[0]}",
+            )
+
+    def list_directory(self, path: str, *options: str) -> list[dict[str, Any]]:
+        """Return the output of `rclone lsjson` for a directory, which need not exist."""
+        # On S3, the modification time and the MIME type would cost one request for each object.
+        arguments = ["lsjson", "--no-modtime", "--no-mimetype", *options, path]
+        try:
+            return list(json.loads(self.run_rclone(*arguments, seconds=LIST_SECONDS)))
+        except OperationError as error:
+            # Object stores have no empty directories.
+            if "directory not found" in str(error):
+                return []
+            raise
+
+    def read_file(self, name: str) -> str:
+        """Return the content of a file directly under the prefix, or an empty string if it does not exist."""
+        exists = name in list_names_under_prefix(self)
+        return self.run_rclone("cat", *_select_files(self.base, name), seconds=LIST_SECONDS) if exists else ""
+
+    def write_file(self, name: str, content: str) -> None:
+        """Create or replace a file directly under the prefix."""
+        self._write_remote_file(f"{self.base}/{name}", content)
+
+    def copy_from(self, source: RcloneLocation, *options: str) -> None:
+        """Copy all files of another location."""
+        # A locked bucket requires checksums, which rclone has only for the parts of an upload if the source has none.
+        path = f"{_SOURCE}:{source.location}"
+        self.run_rclone("copy", *options, "--s3-upload-cutoff=0", path, self.base, source=source)
+
+    def _write_remote_file(self, path: str, content: str) -> None:
+        # Below this size, rclone sends one request with the Content-MD5 header that a locked bucket requires. With --size, it omits that.
+        cutoff = f"--streaming-upload-cutoff={len(content) + 1}B"
+        self.run_rclone("rcat", cutoff, path, given=content, seconds=LIST_SECONDS)
+
+
+class OffsiteTarget(RcloneLocation):
+    """An off-site target.
+
+    With crypt_password, file names and contents are encrypted on the client. With digest_key, manifests are authenticated with an HMAC.
+    """
+
+    def __init__(self, context: BackupContext, declared: Mapping[str, Any]) -> None:
+        super().__init__(context, declared)
         self.encrypted = bool(declared.get("crypt_password"))
         self.digest_key = declared.get("digest_key") or ""
-        bucket = declared["bucket"] if declared["type"] == "s3" else declared["container"]
-        # The rclone path of the prefix, without decryption.
-        self.base = f"{_BASE}:{bucket}/{(declared.get('prefix') or context.cluster).strip('/')}"
-        self._environment = _build_rclone_environment(declared, self.base)
 
     def build_rclone_path(self, *parts: str) -> str:
         """Return the rclone path of a location in this target."""
         root = f"{_CRYPT}:" if self.encrypted else f"{self.base}/"
         return root + "/".join(parts)
 
-    def run_rclone(self, *arguments: str, seconds: float | None = None, given: str | None = None) -> str:
-        """Run rclone with `given` as standard input and return its output. Raises OperationError, which names the target."""
-        options = ["--retries=3", "--low-level-retries=3", "--contimeout=10s", "--timeout=60s"]
-        if rate := str(self._declared.get("rate") or ""):
-            # rclone reads a bare number as KiB, and accepts no B after another unit.
-            options.append(f"--bwlimit={rate}{'B' * rate[-1].isdigit()}")
-        return run_program(
-            ["rclone", *arguments, *options],
-            user=self._context.user,
-            environment=self._environment,
-            seconds=seconds,
-            given=given,
-            what=f"Off-site target {self.name}: rclone {arguments[0]}",
-        )
-
     def list_files(self, engine: str) -> dict[str, dict[str, int]]:
         """Return the sizes of an engine's files, by label and path. Raises OperationError."""
         files: dict[str, dict[str, int]] = {}
-        for entry in _list_remote_directory(self, self.build_rclone_path(engine), "--recursive", "--files-only"):
+        for entry in self.list_directory(self.build_rclone_path(engine), "--recursive", "--files-only"):
             label, _slash, path = entry["Path"].partition("/")
             sizes = files.setdefault(label, {})
             if path != HMAC_FILE:
@@ -126,17 +181,17 @@ class OffsiteTarget:
         destination = self.build_rclone_path(engine, label)
         without = f"--exclude=/{{{manifests.FILE_NAME},{HMAC_FILE}}}"
         # sync overwrites leftovers from an interrupted run or from another backup with the same label.
-        self.run_rclone("sync", without, "--checksum", directory, destination)
+        # An SFTP server without a shell has no checksums, and rclone would then compare only the sizes.
+        self.run_rclone("sync", without, *["--checksum"] * (self._declared["type"] != "sftp"), directory, destination)
         self.verify_copy(directory, destination, without)
         if self.digest_key:
-            self.run_rclone(
-                "rcat", f"{destination}/{HMAC_FILE}", given=_sign_manifest_file(self.digest_key, engine, directory)
-            )
-        self.run_rclone("copyto", os.path.join(directory, manifests.FILE_NAME), f"{destination}/{manifests.FILE_NAME}")
+            signature = _sign_manifest_file(self.digest_key, engine, directory)
+            self._write_remote_file(f"{destination}/{HMAC_FILE}", signature)
+        self.run_rclone("copy", "--ignore-times", *_select_files(directory, manifests.FILE_NAME), destination)
 
     def verify_copy(self, directory: str, destination: str, *options: str) -> None:
-        """Compare a copy with the local backup by checksum. Raises OperationError if they differ."""
-        if self._declared.get("verify") == "content":
+        """Compare a copy with the local backup. Raises OperationError if they differ."""
+        if self._declared.get("verify") == "content" or self._declared["type"] == "sftp":
             self.run_rclone("check", *options, "--download", directory, destination)
         elif self.encrypted:
             self.run_rclone("cryptcheck", *options, directory, destination)
@@ -147,14 +202,27 @@ class OffsiteTarget:
         """Delete a copy, starting with its manifest so that a partial copy is never listed. Raises OperationError."""
         if not manifests.is_backup_label(label):
             raise ValueError(f"{label!r} is not a label")
-        self.run_rclone("deletefile", f"{self.build_rclone_path(engine, label)}/{manifests.FILE_NAME}")
-        self.run_rclone("purge", self.build_rclone_path(engine, label))
+        path = self.build_rclone_path(engine, label)
+        self.run_rclone("delete", *_select_files(path, manifests.FILE_NAME))
+        # `purge` deletes versions, so it fails on a locked bucket and erases the history of a versioned one.
+        self.run_rclone("delete", path)
+        if self._declared["type"] == "sftp":
+            self.run_rclone("rmdirs", path)
+
+    def upload_directory(self, name: str, directory: str) -> None:
+        """Copy files that belong to no backup. Raises OperationError."""
+        self.run_rclone("copy", directory, self.build_rclone_path(name))
+
+    def download_directory(self, name: str, directory: str) -> None:
+        """Fetch the files of upload_directory, if there are any. Raises OperationError."""
+        if self.list_directory(self.build_rclone_path(name)):
+            self.run_rclone("copy", self.build_rclone_path(name), directory)
 
     def remove_incomplete_copies(self, engine: str, keep: Collection[str]) -> None:
         """Delete the copies that have no manifest, except for those in keep. Raises OperationError."""
         for label, sizes in self.list_files(engine).items():
             if manifests.is_backup_label(label) and manifests.FILE_NAME not in sizes and label not in keep:
-                self.run_rclone("purge", self.build_rclone_path(engine, label))
+                self.remove_copy(engine, label)
 
     def download_backup(self, engine: str, label: str, backup_dir: str, *, trust: bool = False) -> str:
         """Download a copy, verify its checksums and return its local path. Raises OperationError.
@@ -186,21 +254,20 @@ class OffsiteTarget:
         return store.commit_backup_directory(partial)
 
 
-def _list_remote_directory(target: OffsiteTarget, path: str, *options: str) -> list[dict[str, Any]]:
-    # On S3, the modification time and the MIME type would cost one request for each object.
-    arguments = ["lsjson", "--no-modtime", "--no-mimetype", *options, path]
-    try:
-        return list(json.loads(target.run_rclone(*arguments, seconds=LIST_SECONDS)))
-    except OperationError as error:
-        # Object stores have no empty directories.
-        if "directory not found" in str(error):
-            return []
-        raise
+def convert_repository(entry: Mapping[str, Any]) -> dict[str, Any]:
+    """Return an entry of pgbackrest_repositories in the format of RcloneLocation."""
+    kind = "local" if entry["type"] in ("host", "disk") else entry["type"]
+    return {"uri_style": "host", **entry, "type": kind, "prefix": entry["path"]}
 
 
-def list_names_under_prefix(target: OffsiteTarget) -> list[str]:
+def _select_files(directory: str, name: str) -> tuple[str, str]:
+    """Return the arguments that select a file. Its own path would be taken for a directory; see _build_s3_settings."""
+    return "--include=/" + re.sub(r"([^\w.-])", r"\\\1", name), directory
+
+
+def list_names_under_prefix(target: RcloneLocation) -> list[str]:
     """Return the names directly under a target's prefix, without decrypting them. Raises OperationError."""
-    return [entry["Name"] for entry in _list_remote_directory(target, target.base)]
+    return [entry["Name"] for entry in target.list_directory(target.base)]
 
 
 def verify_target_secret(target: OffsiteTarget) -> None:
@@ -210,7 +277,8 @@ def verify_target_secret(target: OffsiteTarget) -> None:
         # rclone skips the names that it cannot decrypt, so with a wrong passphrase the target appears to be empty.
         is_used = any(map(_ENCRYPTED_NAME.fullmatch, list_names_under_prefix(target)))
         if is_used and not any(
-            entry["Name"] in manifests.ENGINES for entry in _list_remote_directory(target, target.build_rclone_path())
+            entry["Name"] in (*manifests.ENGINES, store.NAMES)
+            for entry in target.list_directory(target.build_rclone_path())
         ):
             raise OperationError(f"The copies in {target.name} were encrypted with a different passphrase", remedy)
         return
@@ -218,14 +286,16 @@ def verify_target_secret(target: OffsiteTarget) -> None:
     listed = (
         (engine, entry["Path"])
         for engine in engines
-        for entry in _list_remote_directory(target, target.build_rclone_path(engine), "-R")
+        for entry in target.list_directory(target.build_rclone_path(engine), "-R")
     )
     signed = sorted((os.path.dirname(path), engine) for engine, path in listed if path.endswith(f"/{HMAC_FILE}"))
     # The newest copy may be incomplete or modified.
     for label, engine in signed[:-4:-1]:
         with suppress(OperationError):
             text, digest = (
-                target.run_rclone("cat", target.build_rclone_path(engine, label, name), seconds=LIST_SECONDS)
+                target.run_rclone(
+                    "cat", *_select_files(target.build_rclone_path(engine, label), name), seconds=LIST_SECONDS
+                )
                 for name in (manifests.FILE_NAME, HMAC_FILE)
             )
             if digest == _compute_manifest_hmac(target.digest_key, engine, text.encode()):
@@ -243,8 +313,8 @@ def require_target_ownership(
     recorded by this host. Replacing some hosts, or renumbering all of them, therefore keeps the ownership.
     take_over states that the owner's heartbeats have stopped. A recorded owner must have written them to a repository of this cluster.
     """
-    location = target.base.partition(":")[2]
-    if OWNER_FILE not in list_names_under_prefix(target):
+    location = target.location
+    if not (text := target.read_file(OWNER_FILE)):
         # Release 0.3 wrote no such file. The cluster that uploaded the copies has at least one of the originals.
         copies = [copy for engine in manifests.ENGINES for copy in target.list_backups(engine) if copy.manifest]
         names = {copy.manifest.cluster for copy in copies if copy.manifest}
@@ -259,7 +329,6 @@ def require_target_ownership(
                 f"{_OTHER_PREFIX}. If no other cluster uses it, {_TAKE_OVER}",
             )
         return {}
-    text = target.run_rclone("cat", f"{target.base}/{OWNER_FILE}", seconds=LIST_SECONDS)
     remedy = f"{_OTHER_PREFIX}. If that cluster no longer exists, delete {location}/{OWNER_FILE} and {_TAKE_OVER}"
     try:
         owner = json.loads(text)
@@ -287,7 +356,7 @@ def claim_target_ownership(context: BackupContext, target: OffsiteTarget, *, tak
     owner = {"cluster": context.cluster, "addresses": context.addresses, "host_id": _list_host_ids(context)[0]}
     owner["repositories"] = context.repository_locations
     if owner != recorded:
-        target.run_rclone("rcat", f"{target.base}/{OWNER_FILE}", given=json.dumps(owner), seconds=LIST_SECONDS)
+        target.write_file(OWNER_FILE, json.dumps(owner))
     return owner != recorded
 
 
@@ -317,9 +386,11 @@ def _read_and_delete_file(path: str) -> bytes:
 
 def _build_rclone_environment(declared: Mapping[str, Any], base: str) -> dict[str, str]:
     """Return the rclone environment variables for a target. base is the root path of its copies."""
-    values = _build_s3_settings(declared) if declared["type"] == "s3" else _build_azure_settings(declared)
+    builders = {"s3": _build_s3_settings, "azure": _build_azure_settings, "sftp": _build_sftp_settings}
+    values = builders[declared["type"]](declared) if declared["type"] in builders else {"type": "local"}
     variables = {f"RCLONE_CONFIG_{_BASE.upper()}_{key.upper()}": str(value) for key, value in values.items() if value}
-    variables["RCLONE_CONFIG"] = "/dev/null"
+    # rclone 1.60 cannot use S3 if the environment has a CA bundle for Amazon's tools.
+    variables |= {"RCLONE_CONFIG": "/dev/null", "AWS_CA_BUNDLE": ""}
     if declared.get("ca_file"):
         variables["RCLONE_CA_CERT"] = declared["ca_file"]
     if declared.get("crypt_password"):
@@ -340,15 +411,31 @@ def _build_s3_settings(declared: Mapping[str, Any]) -> dict[str, Any]:
         "access_key_id": declared.get("key"),
         "secret_access_key": declared.get("key_secret"),
         "region": declared.get("region"),
-        "endpoint": _build_endpoint_url(declared.get("endpoint"), declared.get("port")),
+        "endpoint": build_endpoint_url(declared.get("endpoint"), declared.get("port")),
         "force_path_style": "true" if declared.get("uri_style", "path") == "path" else "false",
         "no_check_bucket": "true",
+        # On a versioned bucket, SeaweedFS 4.18 answers HEAD for a directory, which rclone then takes for an empty file.
+        "no_head_object": "true",
+        "version_at": declared.get("version_at"),
         "env_auth": "" if declared.get("key") else "true",
     }
 
 
+def _build_sftp_settings(declared: Mapping[str, Any]) -> dict[str, Any]:
+    return {
+        "type": "sftp",
+        "host": declared["endpoint"],
+        "port": declared.get("port"),
+        "user": declared["user"],
+        "key_pem": declared["private_key"].strip().replace("\n", "\\n"),
+        # Many servers offer no shell, and rclone would look for one in every run.
+        "shell_type": "none",
+        "disable_hashcheck": "true",
+    }
+
+
 def _build_azure_settings(declared: Mapping[str, Any]) -> dict[str, Any]:
-    endpoint = _build_endpoint_url(declared.get("endpoint"), declared.get("port"))
+    endpoint = build_endpoint_url(declared.get("endpoint"), declared.get("port"))
     if declared.get("key_type") == "sas":
         root = endpoint or "https://blob.core.windows.net"
         is_path, account = declared.get("uri_style") == "path", declared["account"]
@@ -385,7 +472,8 @@ def generate_sas_token(account: str, key: str, end: datetime.datetime) -> str:
     return urllib.parse.urlencode({**given, "sig": base64.b64encode(digest).decode()})
 
 
-def _build_endpoint_url(endpoint: str | None, port: int | None) -> str:
+def build_endpoint_url(endpoint: str | None, port: int | None) -> str:
+    """Return the URL of an object store, or an empty string for the provider's default."""
     if not endpoint:
         return ""
     url = endpoint if endpoint.startswith(_SCHEMES) else f"https://{endpoint}"
@@ -459,6 +547,8 @@ def run_upload_job(context: BackupContext, job: BackupJob) -> JobResult:
     for target in load_targets(context, job.options.get("targets") or []):
         try:
             claim_target_ownership(context, target)
+            if os.path.exists(os.path.join(context.backup_dir, store.NAMES, store.NAMES_FILE)):
+                target.upload_directory(store.NAMES, os.path.join(context.backup_dir, store.NAMES))
         except OperationError as error:
             errors.append(str(error))
             continue

@@ -51,32 +51,28 @@ class DirectoryCopy:
 
 
 class BucketCopy:
-    """The copy in an object store. The methods are those of DirectoryCopy."""
+    """The copy in an object store or on an SFTP server. The methods are those of DirectoryCopy."""
 
     def __init__(self, context: contexts.BackupContext, entry: Options, name: str, *, is_offsite: bool) -> None:
         self._context, self._name, self._is_offsite = context, name, is_offsite
         self._target = offsite.OffsiteTarget(context, entry)
-        self._path = f"{self._target.base.rstrip('/')}/{name}"
-        self.location = self._path.partition(":")[2]
+        self.location = f"{self._target.location}/{name}"
 
     def read(self) -> str:
         """Return the content, or an empty string if there is no copy. Raises OperationError."""
-        exists = self._name in offsite.list_names_under_prefix(self._target)
-        return self._target.run_rclone("cat", self._path, seconds=offsite.LIST_SECONDS) if exists else ""
+        return self._target.read_file(self._name)
 
     def write(self, content: str, suffix: str = "") -> None:
         """Replace the copy. Raises OperationError, also if the off-site target belongs to another cluster."""
         if self._is_offsite:
             offsite.require_target_ownership(self._context, self._target)
-        # Below this size, rclone sends one request with the Content-MD5 header that a locked bucket requires. With --size, it omits that.
-        cutoff = f"--streaming-upload-cutoff={len(content) + 1}B"
-        self._target.run_rclone("rcat", cutoff, self._path + suffix, given=content, seconds=offsite.LIST_SECONDS)
+        self._target.write_file(self._name + suffix, content)
 
 
 def download_copies(options: Options) -> tuple[dict[str, str], list[str]]:
     """Return the copies by location, and an error for each destination that is unreachable. Raises OSError."""
     found, errors = {}, []
-    with _provide_rclone(options):
+    with provide_rclone(is_needed=_has_remote_copy(options)):
         for copy in _list_copies(options):
             try:
                 found[copy.location] = copy.read()
@@ -94,7 +90,7 @@ def upload_copies(options: Options, request: Options, *, check_mode: bool) -> tu
     # The destinations of a cluster that has not been deployed may not exist, or may belong to another.
     if not os.path.exists("/etc/holdfast/cluster-name"):
         return [], []
-    with _provide_rclone(options):
+    with provide_rclone(is_needed=_has_remote_copy(options)):
         for copy in _list_copies(options):
             try:
                 if (found := copy.read()) == content:
@@ -129,17 +125,19 @@ def _list_copies(options: Options) -> list[DirectoryCopy | BucketCopy]:
     copies: list[DirectoryCopy | BucketCopy] = []
     for entry in (entry for entry in options["repositories"] if entry["own"]):
         if build_storage_options(entry):
-            target = {"uri_style": "host", **entry, "prefix": entry["path"]}
-            copies.append(BucketCopy(context, target, name, is_offsite=False))
+            copies.append(BucketCopy(context, offsite.convert_repository(entry), name, is_offsite=False))
         else:
             copies.append(DirectoryCopy(f"{entry['path']}/{name}"))
     return [*copies, *(BucketCopy(context, entry, name, is_offsite=True) for entry in options["offsite"])]
 
 
+def _has_remote_copy(options: Options) -> bool:
+    return bool(options["offsite"]) or any(one["own"] and build_storage_options(one) for one in options["repositories"])
+
+
 @contextlib.contextmanager
-def _provide_rclone(options: Options) -> Iterator[None]:
-    """Put a temporary copy of rclone on the PATH if the host needs it before site.yml has installed it."""
-    is_needed = options["offsite"] or any(one["own"] and build_storage_options(one) for one in options["repositories"])
+def provide_rclone(*, is_needed: bool = True) -> Iterator[None]:
+    """Put a temporary copy of rclone on the PATH if the host needs it before site.yml has installed it. Raises OSError."""
     if shutil.which("rclone") or not is_needed:
         yield
         return

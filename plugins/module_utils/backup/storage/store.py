@@ -18,6 +18,8 @@ from . import verification
 from .manifest import Manifest, ManifestFile
 
 DELETIONS = "deletions.jsonl"
+# The directory and the file with the names of the relations in the WAL.
+NAMES, NAMES_FILE = "names", "relations.json"
 
 
 @dataclass(frozen=True)

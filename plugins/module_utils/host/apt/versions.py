@@ -27,7 +27,7 @@ REQUIRED = {
     "18": {"pgbackrest": "2.55", "patroni": "4.0"},
     "19": {"pgbackrest": "2.59", "patroni": "4.0"},
 }
-_FEATURES = {"patroni": {"quorum": "4.0"}, "pgbackrest": {"block": "2.46", "prefer_standby": "2.54"}}
+_FEATURES = {"patroni": {"quorum": "4.0"}, "pgbackrest": {"block": "2.46", "sftp": "2.48", "prefer_standby": "2.54"}}
 
 
 def is_version_at_least(version: str, minimum: str) -> bool:
