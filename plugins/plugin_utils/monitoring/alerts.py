@@ -470,6 +470,13 @@ def _define_backup_alerts() -> list[Alert]:
             "critical",
             "backups",
         ),
+        _alert_on_finding(
+            "BackupAtRisk",
+            "backup_unlocked|backup_unprotected|backup_repository_space",
+            5 * MINUTE,
+            "warning",
+            "backups",
+        ),
         Alert(
             "BackupJobFailed",
             "holdfast_backup_task_ok == 0",

@@ -31,6 +31,7 @@ RUN = "/run/holdfast is root's"
 IMPORT = "the state directory of an import is root's"
 UTILS = "plugins/module_utils"
 SAFE_WRITERS = {
+    f"{UTILS}/backup/physical/snapshots.py: _copy_file": "the job checks that only root controls snapshot_path",
     f"{UTILS}/backup/scheduling/context.py: hold_host_lock": RUN,
     f"{UTILS}/backup/storage/store.py: create_partial_backup_dir": STORE,
     f"{UTILS}/backup/storage/store.py: log_deletion": STORE,
@@ -46,13 +47,13 @@ SAFE_WRITERS = {
     "plugins/modules/pgbouncer_pool.py: start_pause_unit": RUN,
     "plugins/modules/_service_apply.py: install_helper_build": "/usr/local/lib/holdfast is root's",
     "plugins/modules/_service_apply.py: write_build_files": "/etc and /usr/local are root's",
-    "plugins/module_utils/backup/storage/secret_copies.py: _provide_rclone": "/var/cache is root's",
     f"{UTILS}/valkey_import/records.py: OwnedKeys._compact": IMPORT,
     f"{UTILS}/valkey_import/records.py: RecordFile.__init__": IMPORT,
     f"{UTILS}/valkey_import/records.py: RecordFile.append": IMPORT,
     f"{UTILS}/valkey_import/worker.py: start_worker": IMPORT,
     f"{UTILS}/valkey_import/worker.py: try_worker_lock": IMPORT,
     "plugins/modules/_postgresql_import.py: run": "a new temporary directory",
+    "plugins/module_utils/backup/storage/secret_copies.py: provide_rclone": "/var/cache is root's",
     "plugins/modules/_failover_drill.py: start_writers": RUN,
     "plugins/modules/_run_lock.py: acquire_lock": RUN,
     "roles/patroni/files/patroni_follow.py: replace_private_file": "the program runs as postgres",

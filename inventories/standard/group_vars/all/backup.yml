@@ -1,10 +1,9 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
-# Short retention on the backup host, long retention off site. Store credentials in a vault. Passphrases are generated in the secret store.
+# By default, a repository can restore the last 30 days. Store credentials in a vault. Passphrases are generated in the secret store.
 pgbackrest_repositories:
   - name: main
     type: host
-    retention_full: 2
 #  - name: offsite
 #    type: s3
 #    bucket: example-backups
@@ -12,5 +11,5 @@ pgbackrest_repositories:
 #    region: eu-central-1
 #    key: "{{ vault_backup_key }}"
 #    key_secret: "{{ vault_backup_key_secret }}"
-#    retention_full: 30
+#    retention_full: 90
 #    retention_full_type: time

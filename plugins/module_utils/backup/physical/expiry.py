@@ -12,6 +12,8 @@ from dataclasses import dataclass
 
 from ...pgbackrest.repository import Backup
 
+# The default of release 0.3, which an upgrade must not shorten.
+MINIMUM_FULL_BACKUPS = 2
 # The largest retention that pgBackRest accepts.
 _UNLIMITED = 9_999_999
 
@@ -22,6 +24,16 @@ class ExpiryPlan:
 
     commands: tuple[tuple[str, ...], ...]
     protected: tuple[str, ...] = ()
+
+
+def count_default_retention(backups: Sequence[Backup], *, days: int, now: float, missing_cycles: int) -> int:
+    """Return the number of full backups that the default retention keeps.
+
+    These are enough to restore the last `days` days, less those for which the disk has no space, and at least MINIMUM_FULL_BACKUPS.
+    """
+    fulls = [backup for backup in backups if backup.kind == "full"]
+    wanted = 1 + sum(backup.stop >= now - days * 86_400 for backup in fulls)
+    return max(MINIMUM_FULL_BACKUPS, min(wanted, len(fulls) - missing_cycles))
 
 
 def plan_expiry(backups: Sequence[Backup], number: int, *, count: int, days: int, now: float) -> ExpiryPlan:
@@ -38,7 +50,8 @@ def plan_expiry(backups: Sequence[Backup], number: int, *, count: int, days: int
     if any(backup.kind != "full" and backup is not ordered[-1] for backup in last.values()):
         options += (f"{repo}-diff={_UNLIMITED}",)
     if not protected:
-        return ExpiryPlan((options,))
+        by_count = () if days else (f"{repo}-full-type=count", f"{repo}-full={count}")
+        return ExpiryPlan(((*options, *by_count),))
     options += (f"{repo}-full-type=count",)
     expired = [backup.label for backup in due if backup.label not in needed]
     singly = tuple((*options, f"{repo}-full={_UNLIMITED}", f"--set={label}") for label in expired)

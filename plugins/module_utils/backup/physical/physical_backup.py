@@ -21,7 +21,7 @@ from ..scheduling import context as contexts
 from ..scheduling.context import BackupContext, JobResult
 from ..scheduling.jobs import BackupJob
 from ..storage import clock
-from . import expiry
+from . import disk_space, expiry
 
 INFO_SECONDS = 120
 # Time allowed for a failover to complete, and the maximum number of attempts for a backup interrupted by failovers.
@@ -62,12 +62,13 @@ def run_backup_job(context: BackupContext, job: BackupJob) -> JobResult:
 
 def _expire_backups(context: BackupContext, repository: Mapping[str, Any], confirmed: bool) -> Sequence[str]:
     number = repository["number"]
-    if confirmed:
-        plan = expiry.ExpiryPlan(((f"--repo={number}",),))
-    else:
-        count, days = int(repository.get("retention_full", 2)), int(repository.get("retention_days", 0))
-        backups = inspect_repository(context, number).backups
-        plan = expiry.plan_expiry(backups, number, count=count, days=days, now=clock.get_utc_time().timestamp())
+    count, days = int(repository.get("retention_full", 2)), int(repository.get("retention_days", 0))
+    backups, now = inspect_repository(context, number).backups, clock.get_utc_time().timestamp()
+    if repository.get("has_default_retention"):
+        missing = disk_space.measure_repository(repository, backups).missing_cycles if repository["local"] else 0
+        count, days = expiry.count_default_retention(backups, days=days, now=now, missing_cycles=missing), 0
+    # Without any backups to consider, the plan protects none.
+    plan = expiry.plan_expiry([] if confirmed else backups, number, count=count, days=days, now=now)
     for options in plan.commands:
         run_pgbackrest(context, [*options, "expire"])
     return plan.protected
@@ -140,6 +141,12 @@ def read_catalog(context: BackupContext) -> catalog.BackupCatalog:
     return catalog.read_catalog(
         _build_pgbackrest_runner(context), context.require_config_section("pgbackrest")["stanza"], numbers
     )
+
+
+def measure_databases(context: BackupContext, backup: Backup) -> dict[int, tuple[str, int]]:
+    """Return the name and the size in bytes of each database in a backup, by OID. Raises OperationError."""
+    stanza = context.require_config_section("pgbackrest")["stanza"]
+    return catalog.measure_databases(_build_pgbackrest_runner(context), stanza, backup)
 
 
 def _build_pgbackrest_runner(context: BackupContext) -> catalog.CommandRunner:

@@ -26,6 +26,7 @@ from ...pgbackrest import recovery
 from ...postgresql import postmaster, unprivileged
 from ...postgresql.client import SqlClient
 from ...postgresql.libraries import format_required_preload_libraries
+from ...reserved_users import LIMITED
 from ..scheduling.context import BackupContext
 from ..storage import service_user
 from ..storage.verification import DrillCheck
@@ -181,7 +182,7 @@ def _write_server_config(instance: TemporaryInstance) -> None:
     libraries = format_required_preload_libraries(instance.bin_dir)
     text = _SETTINGS.format(directory=directory, port=instance.port, limits=limits, libraries=libraries)
     _write_file_as_postgres(f"{directory}/postgresql.conf", text)
-    _write_file_as_postgres(f"{directory}/pg_hba.conf", "local all postgres trust\n")
+    _write_file_as_postgres(f"{directory}/pg_hba.conf", f"local all {USER},{LIMITED} trust\n")
     _write_file_as_postgres(f"{directory}/pg_ident.conf", "")
 
 

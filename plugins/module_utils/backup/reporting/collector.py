@@ -12,11 +12,13 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from ...errors import OperationError
+from ...formatting import format_size
 from ...health import Finding
 from ...host.polling import sleep
 from ...host.progress.command import run_program
 from ...pgbackrest import recovery
-from ..physical import physical_backup, recoverability
+from ...pgbackrest.repository import Backup
+from ..physical import disk_space, physical_backup, recoverability
 from ..scheduling import context as contexts
 from ..scheduling.context import BackupContext
 from ..scheduling.jobs import PREFIX
@@ -93,12 +95,25 @@ def _read_pgbackrest_catalog(context: BackupContext) -> CatalogSnapshot:
         if item["number"] in catalog.current
         for problem in recoverability.check_repository(catalog, item["number"], item["name"], timeline)
     ]
+    for item in (item for item in own if item.get("local") and item["number"] in catalog.current):
+        problems += _check_repository_space(item, recoverability.filter_by_repository(catalog, item["number"]).backups)
     system = next(iter(catalog.current.values()), 0)
     window = recovery.compute_recovery_window(
         catalog, system, recoverability.choose_current_timeline(catalog, system, timeline)
     )
     errors = {item["name"]: catalog.errors.get(item["number"], "") for item in own}
     return CatalogSnapshot(entries, errors, problems=problems, window=window)
+
+
+def _check_repository_space(repository: Mapping[str, Any], backups: Sequence[Backup]) -> Iterator[Finding]:
+    space = disk_space.measure_repository(repository, backups)
+    if space.missing_cycles:
+        actual = f"{repository['path']} has {format_size(space.free)} free"
+        if repository.get("has_default_retention"):
+            actual += f", so backups expire before they are {repository['retention_days']} days old"
+        expected = f"{format_size(space.needed)} for the next two full backups and their WAL"
+        remedy = "Enlarge the disk, or lower retention_full."
+        yield Finding("backup_repository_space", "warning", repository["name"], actual, expected, remedy)
 
 
 def _list_local_backups(context: BackupContext, deep: bool) -> list[CatalogEntry]:
@@ -307,7 +322,16 @@ def _check_job_health(job: Mapping[str, Any], moment: float) -> Iterator[Finding
         yield Finding("backup_job_never_ran", "warning", name, actual, "the job runs on schedule", remedy)
     elif (outcome := select_last_finished_run(last)) and not outcome.get("ok"):
         actual, remedy = " ".join(str(outcome.get("message", "")).split())[:400], f"Fix the cause, then run {start}."
-        yield Finding("backup_job_failed", "warning", name, actual, "a successful run", remedy)
+        # The backups themselves are at risk.
+        rule, severity = (
+            ("backup_unlocked", "critical") if job.get("kind") == "lock" else ("backup_job_failed", "warning")
+        )
+        yield Finding(rule, severity, name, actual, "a successful run", remedy)
+    elif outcome and job.get("kind") == "snapshot" and outcome.get("state") == "skipped":
+        remedy = "Enlarge the disk, or set snapshot_path to a directory on another one."
+        yield Finding(
+            "backup_unprotected", "warning", name, outcome["message"], "a copy that only root can change", remedy
+        )
 
 
 def render_host_metrics(

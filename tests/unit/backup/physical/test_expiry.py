@@ -21,7 +21,7 @@ def build_full_backups(*entries):
 
 def test_usual_case_is_left_to_pgbackrest():
     assert expiry.plan_expiry(build_full_backups(*[(1, False)] * 3), 1, count=2, days=0, now=0) == expiry.ExpiryPlan(
-        (("--repo=1",),)
+        (("--repo=1", "--repo1-retention-full-type=count", "--repo1-retention-full=2"),)
     )
 
 
