@@ -27,6 +27,8 @@
       exclusive: "{{ __options.restore_exclusive }}"
       timeline: "{{ __options.restore_timeline }}"
       system_identifier: "{{ __options.restore_system_identifier }}"
+      transaction: "{{ __options.restore_transaction }}"
+      since: "{{ __options.restore_since }}"
       parallel: "{{ __options.restore_parallel }}"
       timeout: "{{ __options.restore_timeout }}"
     __restore_users:

@@ -35,6 +35,11 @@
         - name: Report the result
           ansible.builtin.debug:
             msg: "{{ __program_result.output }}"
+
+        - name: Summarize the result
+          ansible.builtin.debug:
+            msg: "{{ __program_result.output.report }}"
+          when: __program_result.output.report is defined
       rescue:
         - name: Record why the command failed
           ansible.builtin.set_fact:

@@ -59,6 +59,16 @@ argument_specs:
         description: System identifier of the cluster to restore, if the repositories contain backups of several clusters with the same name.
         type: int
         default: 0
+      restore_transaction:
+        description: >-
+          ID of a transaction that find_changes.yml has listed. The tables that it changed are restored as they were just before it, into a new
+          schema. A database that it dropped is restored under a new name. With restore_into, the whole database is restored.
+        type: int
+        default: 0
+      restore_since:
+        description: Time from which to search for restore_transaction, in the format of find_changes_since. Defaults to 24 hours ago.
+        type: str
+        default: ""
       restore_parallel:
         description: Number of parallel restore processes.
         type: int

@@ -187,7 +187,8 @@ def convert_signals_to_errors() -> None:
 
 def _refresh_metrics(context: BackupContext, job: BackupJob) -> None:
     """Update the metrics after a job. An error here does not fail the job."""
-    if job.kind == "metrics" or not context.config.get("metrics_file"):
+    # Names are recorded as often as the metrics are written.
+    if job.kind in ("metrics", "names") or not context.config.get("metrics_file"):
         return
     try:
         # The repository that has stalled the job would stall this too.

@@ -42,6 +42,8 @@ CONFIGURED_SETTINGS = """(
          CASE WHEN f.setting IS NULL THEN source ELSE 'configuration file' END AS source
   FROM pg_settings s LEFT JOIN (SELECT lower(name), setting, sourcefile FROM pg_file_settings WHERE applied) f
     ON source = 'client' AND f.lower = lower(name)) AS configured"""
+# FirstNormalObjectId in access/transam.h.
+FIRST_USER_OID = 16384
 _NEEDS_QUOTES = '^"|[.]'
 # The equivalent of join_table_name for a row of pg_namespace and pg_class.
 TABLE_NAME = " || '.' || ".join(

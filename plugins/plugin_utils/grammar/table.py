@@ -26,6 +26,9 @@ OBJECT_STORE = {
     "ca_file": g.QUOTED_PATH,
     "key": g.PASSPHRASE,
     "key_secret": g.PASSPHRASE,
+    "user": g.WORD,
+    "private_key": g.TEXT,
+    "known_hosts": g.TEXT,
 }
 REPOSITORY = {
     **OBJECT_STORE,
@@ -42,8 +45,8 @@ _CONFIRMATIONS = (
 _SQL_NAMES = (
     "akka_azure_migrate_database", "akka_azure_migrate_schema", "akka_azure_migrate_snapshot_schema", "akka_export_database",
     "akka_export_schema", "akka_export_snapshot_schema", "akka_import_database", "akka_import_schema", "akka_import_snapshot_schema",
-    "events_export_database", "events_export_schema", "events_import_database", "events_import_schema", "import_database",
-    "reconnect_pools_database", "restore_database", "restore_into",
+    "events_export_database", "events_export_schema", "events_import_database", "events_import_schema", "find_changes_database",
+    "import_database", "reconnect_pools_database", "restore_database", "restore_into",
 )  # fmt: skip
 _CONTROLLER_PATHS = (
     "akka_azure_migrate_dir", "akka_import_identity", "endpoints_dir", "events_import_identity", "kubernetes_dir",
@@ -65,6 +68,7 @@ OPTIONS: dict[str, Syntax] = {
         for size in ("cpu", "memory", "storage")
     },
     **dict.fromkeys(("kubernetes_image", "kubernetes_postgresql_image", "kubernetes_valkey_image"), g.IMAGE),
+    **dict.fromkeys(("find_changes_since", "find_changes_table", "find_changes_until", "restore_since"), g.LINE),
     "adopt_accept": [g.WORD],
     "adopt_name": g.WORD,
     "akka_azure_migrate_account": g.WORD,
@@ -105,6 +109,8 @@ OPTIONS: dict[str, Syntax] = {
     "kubernetes_namespace": g.WORD,
     "kubernetes_storage_class": g.WORD,
     "restore_label": g.WORD,
+    "restore_repository_paths": FreeFormMapping(g.STORAGE, allow_empty(g.LINE)),
+    "restore_repository_time": g.LINE,
     "restore_tables": [g.LINE],
     "restore_target": g.LINE,
     "rotate_passwords_users": [g.ROLE],

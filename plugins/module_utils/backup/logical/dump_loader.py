@@ -148,7 +148,7 @@ def _require_roles_exist(known: set[str], dump: Dump) -> None:
         )
 
 
-def _append_database_name_suffix(name: str, suffix: str) -> str:
+def append_database_name_suffix(name: str, suffix: str) -> str:
     """Return a database name that ends with `suffix`. If PostgreSQL truncated it, it could name the original database."""
     if len((name + suffix).encode()) > _NAME_BYTES:
         suffix = f"_{hashlib.sha256(name.encode()).hexdigest()[:8]}{suffix}"
@@ -160,7 +160,7 @@ def _restore_to_temporary_database(
     server: TargetServer, desired: RestoreRequest, dump: Dump, into: str
 ) -> Iterator[str]:
     """Restore the dump into a temporary database and yield its name. The database is dropped unless the block renames it."""
-    name = _append_database_name_suffix(into, "_restoring")
+    name = append_database_name_suffix(into, "_restoring")
     # A database with this name can only be left over from an interrupted run.
     server.client.execute(f"DROP DATABASE IF EXISTS {quote_identifier(name)} WITH (FORCE)")
     server.client.execute(build_create_database_sql(name, dump.properties))
@@ -243,7 +243,7 @@ def _start_job_schedulers(server: TargetServer, dump: Dump, database: str) -> li
 
 def name_replaced_database(name: str) -> str:
     """Return the name under which a database that is replaced now is kept."""
-    return _append_database_name_suffix(name, f"_before_{clock.get_utc_time():%Y%m%dT%H%M%S}")
+    return append_database_name_suffix(name, f"_before_{clock.get_utc_time():%Y%m%dT%H%M%S}")
 
 
 def swap_databases(client: SqlClient, name: str, into: str, kept: str) -> None:

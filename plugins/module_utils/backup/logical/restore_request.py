@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from ...errors import OperationError
@@ -23,7 +23,7 @@ class RestoreRequest:
     roles), and into is the target database. tables optionally limits the restore to these schema-qualified names. replace allows existing
     objects to be replaced. type, target, timeline and system_identifier apply to physical restores, as in restore_postgresql.yml.
     password is the restore role's password. declared_passwords maps the inventory's users to their passwords, and absent_users names
-    the users that it removes.
+    the users that it removes. transaction selects the state just before that transaction, which committed after `since`.
     """
 
     source: str
@@ -38,6 +38,8 @@ class RestoreRequest:
     exclusive: bool = False
     timeline: int = 0
     system_identifier: int = 0
+    transaction: int = 0
+    since: str = ""
     parallel: int = 2
     timeout: int = 3600
     password: str = field(default="", repr=False)
@@ -64,11 +66,14 @@ def parse_request(content: Mapping[str, Any]) -> RestoreRequest:
             'Use schema.table, such as public.orders. Put a name that contains a dot in double quotes, as in "eu.sales".orders',
         ) from error
     request = RestoreRequest(**{**values, "tables": tables})
+    if request.transaction or request.since:
+        _validate_transaction_request(request)
+        request = replace(request, source="physical")
     if request.source not in SOURCES:
         raise OperationError(f"Unknown restore_source {request.source!r}. Choose from {', '.join(SOURCES)}")
     if request.kind not in (*SECTION_OPTIONS, "globals"):
         raise OperationError(f"Unknown restore_kind {request.kind!r}. Choose from full, schema, data, globals")
-    if not request.database and (request.source == "physical" or request.kind != "globals"):
+    if not (request.database or request.transaction) and (request.source == "physical" or request.kind != "globals"):
         raise OperationError("restore_database is missing. Set it to the name of the database to restore")
     if request.source == "physical" and request.kind != "full":
         raise OperationError("restore_kind applies only to dumps. Omit it when using restore_source=physical")
@@ -87,3 +92,17 @@ def parse_request(content: Mapping[str, Any]) -> RestoreRequest:
             f"Database name {request.target_database!r} is too long. Limit restore_into to {_MAX_NAME_LENGTH - 24} characters"
         )
     return request
+
+
+def _validate_transaction_request(request: RestoreRequest) -> None:
+    if not 0 < request.transaction < 2**32:
+        raise OperationError(
+            f"restore_transaction is {request.transaction or 'missing'}", "Use the command that find_changes.yml prints"
+        )
+    for name in ("database", "type", "target", "exclusive", "replace", "timeline", "system_identifier"):
+        if getattr(request, name) != getattr(RestoreRequest, name):
+            raise OperationError(f"restore_{name} cannot be combined with restore_transaction", "Omit it")
+    if request.into and request.tables:
+        raise OperationError(
+            "With restore_transaction, restore_into restores the whole database", "Omit restore_into or restore_tables"
+        )

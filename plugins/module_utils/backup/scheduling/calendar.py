@@ -137,3 +137,10 @@ def _parse_field_number(text: str, name: str) -> float:
     if name == "year" and number < 100:
         return number + (2000 if number < 70 else 1900)
     return number
+
+
+def estimate_interval_days(expression: str) -> int:
+    """Return the usual number of days between the runs of a valid expression: 1, 7, or 31 for any that restricts the date."""
+    if re.search(r"monthly|quarterly|annually|yearly|[-~][\d.,/]+(?: |$)", expression):
+        return 31
+    return 7 if re.match(r"(?i)weekly|mon|tue|wed|thu|fri|sat|sun", expression) else 1

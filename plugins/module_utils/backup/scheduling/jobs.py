@@ -16,7 +16,19 @@ from . import calendar
 PREFIX = "holdfast-backup-"
 UNIT_DIR = "/etc/systemd/system"
 MANAGED_HEADER = "# Written by Ansible (holdfast.persistence.backup)."
-KINDS = ("pgbackrest", "logical", "valkey", "events", "prune", "upload", "drill", "metrics")
+KINDS = (
+    "pgbackrest",
+    "logical",
+    "valkey",
+    "events",
+    "prune",
+    "upload",
+    "drill",
+    "metrics",
+    "names",
+    "snapshot",
+    "lock",
+)
 PLACEMENTS = ("here", "primary", "replica", "first")
 IO_CLASSES = ("best-effort", "idle", "realtime", "none")
 SECTIONS = ("full", "schema", "data", "globals")
@@ -68,6 +80,9 @@ _OPTIONS: dict[str, dict[str, Any]] = {
     "prune": {"engines": ("logical", "valkey", "events")},
     "upload": {"engines": ("logical", "valkey", "events"), "targets": list},
     "metrics": {},
+    "names": {},
+    "snapshot": {},
+    "lock": {},
 }
 _LISTS = {("logical", "sections"), ("drill", "engines"), ("prune", "engines"), ("upload", "engines")}
 _NAME = re.compile(r"^[a-z0-9][a-z0-9_-]{0,40}$")

@@ -23,9 +23,9 @@ from . import manifest, store, verification
 # pgBackRest and restored servers process input from the database hosts, so they must not have access to dumps or off-site keys.
 POSTGRES = "postgres"
 RUN_DIR = "/run/holdfast/backup"
-DIRECTORIES = (*manifest.ENGINES, verification.DIRECTORY, "restore", "scratch")
+DIRECTORIES = (*manifest.ENGINES, verification.DIRECTORY, store.NAMES, "restore", "scratch")
 SERVERS_DIRECTORY = "drill"
-LOCKS = (*manifest.ENGINES, "postgresql", "drill", "store", "restore")
+LOCKS = (*manifest.ENGINES, "postgresql", "drill", "store", "restore", "search", store.NAMES)
 METRICS = "metrics.prom"
 
 
