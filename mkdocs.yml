@@ -63,9 +63,11 @@ nav:
       - Back up and restore:
           - backup.md
           - backup_schedule.md
+          - immutable_backups.md
           - restore_drill.md
           - restore_postgresql.md
           - restore_logical.md
+          - find_changes.md
           - restore_valkey.md
           - disaster_recovery.md
           - standby_cluster.md

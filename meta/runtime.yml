@@ -54,6 +54,7 @@ plugin_routing:
     # These also continue if the controller is lost.
     _pgbackrest_restore: &background
       action_plugin: holdfast.persistence._background
+    _backup_versions: *background
     _pgbackrest_backup: *background
     _postgresql_import: *background
     _postgresql_upgrade: *background

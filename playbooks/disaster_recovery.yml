@@ -19,6 +19,9 @@
 
 - name: Read the secret store from the backups
   ansible.builtin.import_playbook: _common/download_secrets.yml
+  vars:
+    # A preview has not copied the earlier state, which may be the only one that has the store.
+    __require_passphrases: "{{ not ansible_check_mode or __options.restore_repository_time == '' }}"
 
 - name: Validate the inventory
   ansible.builtin.import_playbook: _common/preflight.yml

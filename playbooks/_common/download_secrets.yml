@@ -15,5 +15,5 @@
     - name: Open the newest copy
       holdfast.persistence._secret_store:
         step: open
-        strict: true
+        strict: "{{ __require_passphrases | default(true) }}"
       run_once: true

@@ -8,6 +8,14 @@
   strategy: ansible.builtin.linear
   become: true
   tasks:
+    # This needs the packages, and must precede the first write to a bucket.
+    - name: Verify the object locks
+      holdfast.persistence._status:
+        destinations: [locks]
+      when: cluster_plan.checks.queries.destinations.locked_buckets | default([]) | length > 0 and not ansible_check_mode
+      any_errors_fatal: true
+      tags: [pgbackrest, backup]
+
     - name: Apply the pgbackrest role
       ansible.builtin.import_role:
         name: holdfast.persistence.pgbackrest

@@ -95,7 +95,7 @@ class ActionModule(RemoteAction):
         for one in answer["result"].get("findings", ()):
             problems.append(f"Backup destination {one['where']}: {one['found']}. {one['remedy']}")
         if problems:
-            raise AnsibleActionFail(f"{' '.join(problems)} No host was changed.")
+            raise AnsibleActionFail(" ".join([*problems, *["No host was changed."] * (checks != ["locks"])]))
         return {"changed": False}
 
     def _run_single_query(self, name, task_vars):

@@ -32,7 +32,7 @@ options:
       kind:
         description: Job type.
         type: str
-        choices: [pgbackrest, logical, valkey, events, prune, upload, drill, metrics]
+        choices: [pgbackrest, logical, valkey, events, prune, upload, drill, metrics, names, snapshot, lock]
         required: true
       calendar:
         description: Schedule as a systemd.time(7) calendar expression, for example V(Sun 01:30).

@@ -6,6 +6,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import cast
 
+from ...module_utils.backup.scheduling import calendar
+from ...module_utils.backup.storage import retention
 from ...module_utils.pgbackrest import command_options
 from ..tls.common_name import shorten_common_name
 from . import extensions, secrets, tuning
@@ -27,12 +29,17 @@ from .valkey import build_sentinel_option
 STATE_DIR = "/var/lib/holdfast/backup-jobs"
 # The engine that each kind of job backs up.
 ENGINES = {"pgbackrest": "postgresql", "logical": "logical", "valkey": "valkey", "events": "events"}
+IMPLICIT_JOBS: dict[str, Section] = {
+    "names": {"calendar": "*:5/15", "delay": 30},
+    "snapshot": {"calendar": "hourly"},
+    "lock": {"calendar": "00:30"},
+}
 
 
 def _hide_repository_secrets(
     entry: BackupRepository, generated: Callable[[str], Section] = secrets.build_generated_secret_ref
 ) -> Section:
-    keys = pick_keys(entry, "key", "key_secret", "options", "passphrase")
+    keys = pick_keys(entry, "key", "key_secret", "options", "passphrase", "private_key")
     hidden = {key: secrets.build_variable_ref("pgbackrest_repositories", entry["name"], key) for key in keys}
     if entry["direct"] and entry["encrypt"] and not entry.get("passphrase"):
         hidden["passphrase"] = generated(f"pgbackrest_{entry['name']}")
@@ -75,6 +82,13 @@ def build_pgbackrest_section(cluster: Cluster, host: ClusterHost) -> Section:
         "restore_process_max": settings.pgbackrest_process_max
         or tuning.compute_pgbackrest_processes(host.facts.cpus, is_restore=True),
         "directories": [{"path": path, "owner": "postgres", "mode": "0750"} for path in host.repository_directories],
+        "snapshot_directories": host.snapshot_directories,
+        "sftp_files": [
+            {"path": path, "content": content, "group": "postgres", "mode": "0640", "sensitive": True}
+            for entry in listed
+            if entry["direct"]
+            for path, content in command_options.build_sftp_files(_hide_repository_secrets(entry)).items()
+        ],
         "sources": sources,
         "addresses": cluster.list_data_host_addresses(host),
         "without_down": _build_skip_down_hosts_options(host, sources),
@@ -128,7 +142,47 @@ def build_storage_check_options(cluster: Cluster, host: ClusterHost) -> Section:
         "addresses": [*cluster.list_data_host_addresses(host), *include_if(leaving, str(leaving))],
         "repositories": [_hide_repository_secrets(entry, secrets.build_optional_secret_ref) for entry in listed],
         "offsite": [_hide_offsite_secrets(target, secrets.build_optional_secret_ref) for target in targets],
+        "locked_buckets": _list_locked_buckets(host),
     }
+
+
+def _list_locked_buckets(host: ClusterHost) -> list[Section]:
+    """Return the entries for object_lock.verify_lock."""
+    buckets = []
+    for entry in host.locked_buckets:
+        is_repository = "number" in entry
+        variable = "pgbackrest_repositories" if is_repository else "backup_offsite"
+        keys = pick_keys(
+            entry,
+            "bucket",
+            "endpoint",
+            "port",
+            "region",
+            "uri_style",
+            "ca_file",
+            "key_type",
+            "key",
+            "key_secret",
+            "prefix",
+        )
+        found = {key: secrets.build_variable_ref(variable, entry["name"], key) for key in keys}
+        defaults = {"uri_style": "host", "prefix": entry["path"], "is_repository": True} if is_repository else {}
+        buckets.append(
+            {"name": entry["name"], **defaults, **found, "lock_days": count_lock_days(entry, host.settings.backup_jobs)}
+        )
+    return buckets
+
+
+def count_lock_days(entry: BackupDestination, jobs: list[BackupJob]) -> int:
+    """Return the greatest age in days of a backup that a destination's retention still needs. A lock starts when a file is written."""
+    if "retention_full" not in entry:
+        rules = [retention.parse_rule(rule, name) for name, rule in entry.get("retention", {}).items() if rule]
+        return max((rule.longest_days for rule in rules), default=1)
+    calendars = [
+        job["calendar"] for job in jobs if job["kind"] == "pgbackrest" and job.get("options", {}).get("type") == "full"
+    ]
+    interval, count = min(map(calendar.estimate_interval_days, calendars), default=7), int(entry["retention_full"])
+    return count + interval if entry["retention_full_type"] == "time" else count * interval
 
 
 def _is_selected_for_file_backups(host: ClusterHost) -> bool:
@@ -163,8 +217,11 @@ def build_plan_section(cluster: Cluster, host: ClusterHost) -> Section:
         *include_if(takes_files and valkey, "valkey"),
         *include_if(takes_files, "prune", "upload"),
         *include_if(stores_files, "drill"),
+        *include_if(takes_files and postgresql and host.is_archiving_wal, "names"),
+        *include_if(host.snapshot_directories, "snapshot"),
+        *include_if(host.locked_buckets, "lock"),
     ]
-    jobs = [_place_job(host, job) for job in host.settings.backup_jobs if job["kind"] in kinds]
+    jobs = [_place_job(host, job) for job in _add_implicit_jobs(host.settings.backup_jobs) if job["kind"] in kinds]
     engines = ["pgbackrest", *include_if(is_selected, "logical", "valkey")]
     common: Section = {
         "enabled": host.has_backup_jobs,
@@ -174,6 +231,7 @@ def build_plan_section(cluster: Cluster, host: ClusterHost) -> Section:
         "has_offsite": is_selected and bool(host.settings.backup_offsite),
         "engines": [ENGINES[kind] for kind in engines if kind in kinds and host.has_backup_jobs],
         "jobs": jobs,
+        "destination_names": [one["name"] for one in (*host.repositories, *host.settings.backup_offsite)],
         "state_dir": STATE_DIR,
         "user": SERVICES["backup-storage" if host.is_backup_host else "postgresql"].user,
     }
@@ -230,6 +288,8 @@ def build_plan_section(cluster: Cluster, host: ClusterHost) -> Section:
         "pgbackrest": _build_pgbackrest_settings(host) if "pgbackrest" in kinds else {},
         "valkey": snapshots if "valkey" in kinds else {},
     }
+    if buckets := _list_locked_buckets(host):
+        settings["locked_buckets"] = buckets
     if host.replaces_backup_host:
         members = cluster.map_host_addresses(host, "postgresql")
         settings["candidates"] = ["" if name == host.name else address for name, address in members.items()]
@@ -239,9 +299,16 @@ def build_plan_section(cluster: Cluster, host: ClusterHost) -> Section:
     return {**common, "programs": [define_helper(host, "holdfast-backup", settings=settings, sensitive=True, **paths)]}
 
 
+def _add_implicit_jobs(declared: list[BackupJob]) -> list[BackupJob]:
+    """A schedule that was written before these jobs existed must not turn them off. An empty one does."""
+    taken = {value for job in declared for value in (job["name"], job["kind"])}
+    implicit = [{"name": kind, "kind": kind, **timing} for kind, timing in IMPLICIT_JOBS.items() if kind not in taken]
+    return declared and [*declared, *cast("list[BackupJob]", implicit)]
+
+
 def _place_job(host: ClusterHost, job: BackupJob) -> BackupJob:
     """Every PostgreSQL host has the timers of a missing backup host, but only one of them may run each job."""
-    is_shared = host.replaces_backup_host and job["kind"] not in ("pgbackrest", "metrics")
+    is_shared = host.replaces_backup_host and job["kind"] not in ("pgbackrest", "metrics", "lock")
     return cast("BackupJob", {"where": "first", **job}) if is_shared else job
 
 
@@ -274,7 +341,12 @@ def _hide_offsite_secrets(
 def _build_pgbackrest_settings(host: ClusterHost) -> Section:
     listed = [
         {
-            **pick_keys(entry, "number", "name", "path", "retention_full", "own"),
+            **pick_keys(entry, "number", "name", "path", "retention_full", "has_default_retention", "own"),
+            **(
+                pick_keys(entry, "snapshot_path", "snapshot_days")
+                if entry["own"] and entry.get("snapshot_days")
+                else {}
+            ),
             "retention_days": entry["retention_full"] if entry["retention_full_type"] == "time" else 0,
             "local": entry["type"] in LOCAL_REPOSITORY_TYPES,
         }

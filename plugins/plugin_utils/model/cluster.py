@@ -26,6 +26,7 @@ GROUPS = ("etcd", "postgresql", "balancer", "valkey", "backup", "monitoring")
 UNMANAGED_GROUPS = ("standalone", "application")
 POSTGRESQL_SOCKET_DIR = "/var/run/postgresql"
 LOCAL_REPOSITORY_TYPES = ("host", "disk")
+DEFAULT_RETENTION_DAYS, DEFAULT_SNAPSHOT_DAYS = 30, 7
 
 
 def include_if(condition: object, *items: Item) -> list[Item]:
@@ -58,6 +59,7 @@ class BackupRepository(BackupDestination):
     number: int
     direct: bool
     own: bool
+    has_default_retention: bool
 
 
 class ValkeyNode(TypedDict):
@@ -224,6 +226,18 @@ class ClusterHost:
         return _build_repositories(self)
 
     @property
+    def snapshot_directories(self) -> list[str]:
+        """The directories with the protected copies of the host's repositories."""
+        return [one["snapshot_path"] for one in self.repositories if one["own"] and one.get("snapshot_days")]
+
+    @property
+    def locked_buckets(self) -> list[BackupDestination]:
+        """The repositories and off-site targets whose locks the host verifies."""
+        own = [one for one in self.repositories if one["own"]] if self.has_pgbackrest else []
+        entries = [*own, *(self.settings.backup_offsite if self.is_backup_host else ())]
+        return [one for one in entries if one["type"] == "s3" and one.get("locked")]
+
+    @property
     def repository_directories(self) -> list[str]:
         """The directories of the host's local repositories."""
         local = (one for one in self.repositories if one["direct"] and one["type"] in LOCAL_REPOSITORY_TYPES)
@@ -252,17 +266,23 @@ def _build_repositories(host: ClusterHost) -> list[BackupRepository]:
     listed = []
     for number, entry in enumerate(host.settings.pgbackrest_repositories, 1):
         is_local = entry["type"] in LOCAL_REPOSITORY_TYPES
+        is_default = not pick_keys(entry, "retention_full", "retention_full_type")
+        kind = entry.get("retention_full_type", "time" if is_default else "count")
         defaults = {
             "host": first_backup_host if entry["type"] == "host" else "",
             "path": "/var/lib/pgbackrest" if is_local else f"/{host.settings.cluster_name}",
-            "retention_full": 2,
-            "retention_full_type": "count",
+            "retention_full": DEFAULT_RETENTION_DAYS if kind == "time" else 2,
+            "retention_full_type": kind,
+            "has_default_retention": is_default,
             "encrypt": True,
         }
+        if entry["type"] == "host" and entry.get("snapshot_days", DEFAULT_SNAPSHOT_DAYS):
+            path = f"{str(entry.get('path', defaults['path'])).rstrip('/')}-snapshots"
+            defaults |= {"snapshot_days": DEFAULT_SNAPSHOT_DAYS, "snapshot_path": path}
         listed.append(cast("BackupRepository", {**defaults, **entry, "number": number}))
     has_backup_host = any(one["host"] for one in listed)
     for one in listed:
-        is_reachable = one["type"] in ("s3", "azure", *include_if(is_member, "disk"))
+        is_reachable = one["type"] in ("s3", "azure", "sftp", *include_if(is_member, "disk"))
         one["direct"] = one["host"] == host.name if one["host"] else is_reachable
         is_delegated = (
             not host.is_in_group("backup")

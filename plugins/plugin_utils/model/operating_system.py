@@ -138,7 +138,9 @@ def _list_package_sets(host: ClusterHost) -> list[str]:
     settings = host.settings
     backup, groups = host.is_backup_host, host.inventory_groups
     # rclone also copies the secret store to these repositories.
-    has_bucket = host.has_pgbackrest and any(one["own"] and one["type"] in ("s3", "azure") for one in host.repositories)
+    has_bucket = host.has_pgbackrest and any(
+        one["own"] and one["type"] not in ("host", "disk") for one in host.repositories
+    )
     return [
         "common",
         *(name for name in ("etcd", "postgresql", "balancer", "valkey") if host.is_in_group(name)),
@@ -149,6 +151,7 @@ def _list_package_sets(host: ClusterHost) -> list[str]:
         *include_if(backup and groups.get("postgresql"), "backup_postgresql"),
         *include_if(backup and groups.get("valkey"), "backup_valkey"),
         *include_if(has_bucket or (backup and settings.backup_offsite), "offsite"),
+        *include_if(host.locked_buckets, "object_lock"),
         *include_if(
             backup and any("recipients" in job.get("options", {}) for job in settings.backup_jobs), "encrypted_archives"
         ),

@@ -78,12 +78,16 @@ class BackupDestination(NamedEntry, total=False):
     retention_full: int
     retention_full_type: str
     retention: Document
+    locked: bool
+    snapshot_days: int
+    snapshot_path: str
 
 
 class BackupJob(NamedEntry, total=False):
     """An entry of backup_jobs."""
 
     kind: Required[str]
+    calendar: Required[str]
     options: Document
 
 

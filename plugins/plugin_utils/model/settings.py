@@ -409,7 +409,7 @@ class BackupSettings:
     pgbackrest_options = RoleVariable[Document](g.PGBACKREST_OPTIONS, is_sensitive=True)
     pgbackrest_process_max = RoleVariable[int]()
     pgbackrest_repositories = RoleVariable[list[schema.BackupDestination]](
-        [{**REPOSITORY, "name": g.STORAGE, "host": g.HOST}]
+        [{**REPOSITORY, "name": g.STORAGE, "host": g.HOST, "snapshot_path": g.PATH}]
     )
     pgbackrest_spool_dir = RoleVariable[str](g.PATH)
 

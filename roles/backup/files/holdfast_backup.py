@@ -12,9 +12,11 @@ import functools
 import json
 import os
 import sys
+from collections.abc import Callable
 from dataclasses import replace
 
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup import runner
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup.changes import recording, search, undo
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.drills import (
     drill_job,
     postgresql_drill,
@@ -22,7 +24,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.backup.drills
 )
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.logical import logical_backup, restore
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.logical.restore_request import parse_request
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.physical import physical_backup
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup.physical import physical_backup, snapshots
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.reporting import collector, overview
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.scheduling import context, headroom, jobs
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.scheduling.context import (
@@ -32,6 +34,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.backup.schedu
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.scheduling.jobs import BackupJob
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.storage import (
     clock,
+    object_lock,
     offsite,
     service_user,
     store,
@@ -56,6 +59,8 @@ ENGINES = {
     "logical": logical_backup.run_dump_job,
     "valkey": backup_job.run_backup_job,
     "events": events.run_export_job,
+    "names": recording.run_recording_job,
+    "lock": object_lock.run_lock_job,
     "drill": functools.partial(drill_job.run_drills, DRILLS),
 }
 
@@ -88,6 +93,22 @@ def run_job(host: BackupContext, options: argparse.Namespace) -> object:
             BackupContext(host.config, options.set), find_or_define_job(options), ENGINES, force=options.force
         )
     )
+
+
+def take_snapshots_as_root(host: BackupContext) -> Callable[[BackupContext, BackupJob], JobResult]:
+    """Do the work of a snapshot job before the privileges are dropped, and return an engine that reports the outcome."""
+    outcome: JobResult | Exception
+    try:
+        outcome = snapshots.take_snapshots(host)
+    except (OperationError, OSError) as error:
+        outcome = error
+
+    def report_outcome(_host: BackupContext, _job: BackupJob) -> JobResult:
+        if isinstance(outcome, Exception):
+            raise outcome
+        return outcome
+
+    return report_outcome
 
 
 def create_backup_set(host: BackupContext, options: argparse.Namespace) -> object:
@@ -202,7 +223,14 @@ def restore_logical_backup(host: BackupContext, options: argparse.Namespace) -> 
         if desired.source == "physical"
         else contextlib.nullcontext(),
     ):
-        return restore.run_restore(host, desired, check=options.check)
+        run = undo.restore_transaction if desired.transaction else restore.run_restore
+        return run(host, desired, check=options.check)
+
+
+def find_changes(host: BackupContext, _options: argparse.Namespace) -> object:
+    """List the drops, truncations and mass changes in the WAL."""
+    runner.convert_signals_to_errors()
+    return search.find_changes(host, json.loads(sys.stdin.read()))
 
 
 def export_events(host: BackupContext, options: argparse.Namespace) -> object:
@@ -298,6 +326,7 @@ def build_parser() -> argparse.ArgumentParser:
     export.add_argument("--set", default="", help="backup set ID shared across engines")
     for command in (export, add_subcommand("events-import", import_events)):
         command.add_argument("--check", action="store_true", help="show what would be done")
+    add_subcommand("find-changes", find_changes)
     add_subcommand("events-known", summarize_akka_journal)
     add_subcommand("restore", restore_logical_backup).add_argument(
         "--check", action="store_true", help="show what would be done"
@@ -310,6 +339,8 @@ def main() -> int:
     options = build_parser().parse_args()
     try:
         host = context.load_backup_context(options.config)
+        if options.function is run_job and find_or_define_job(options).kind == "snapshot":
+            ENGINES["snapshot"] = take_snapshots_as_root(host)
         service_user.switch_to_backup_user(host)
         command = functools.partial(options.function, host, options)
         print(

@@ -23,6 +23,8 @@ argument_specs:
             unlimited by default), C(tenants), C(types), C(carry), C(recipients), C(parallel) and C(source).
           - C(drill) jobs accept C(engines) (postgresql, valkey, events) and C(probes) (see O(backup_drill_probes)).
           - C(prune) jobs accept C(engines). C(upload) jobs accept C(engines) and C(targets).
+          - Unless the list is empty or has a job of the same kind, three jobs are added. C(names) records the table names for C(find_changes.yml)
+            every 15 minutes, C(snapshot) updates the protected copy every hour, and C(lock) verifies the locked buckets every day.
         type: list
         elements: dict
         options:
@@ -33,7 +35,7 @@ argument_specs:
           kind:
             description: Type of job.
             type: str
-            choices: [pgbackrest, logical, valkey, events, prune, upload, drill, metrics]
+            choices: [pgbackrest, logical, valkey, events, prune, upload, drill, metrics, names, snapshot, lock]
             required: true
           calendar:
             description: Schedule, as a systemd.time(7) calendar expression such as V(Sun 01:30).
@@ -91,7 +93,7 @@ argument_specs:
           valkey: {daily: 7, weekly: 4, monthly: 12}
           events: {daily: 7, weekly: 4, monthly: 12}
       backup_offsite:
-        description: Object stores that receive a copy of every successful dump and Valkey backup. pgBackRest uploads physical backups separately.
+        description: Object stores and SFTP servers that receive a copy of every successful dump and Valkey backup. pgBackRest uploads physical backups separately.
         type: list
         elements: dict
         default: []
@@ -101,9 +103,9 @@ argument_specs:
             type: str
             required: true
           type:
-            description: Type of object store.
+            description: Type of storage.
             type: str
-            choices: [s3, azure]
+            choices: [s3, azure, sftp]
             required: true
           bucket:
             description: S3 bucket name.
@@ -112,13 +114,13 @@ argument_specs:
             description: Azure container name.
             type: str
           prefix:
-            description: Path prefix within the bucket or container. Defaults to the cluster name.
+            description: Path prefix within the bucket or container, or directory on the SFTP server. Defaults to the cluster name.
             type: str
           endpoint:
             description: Host name or URL of the object store. C(http://) is accepted only for the local host. Defaults to the provider's endpoint.
             type: str
           port:
-            description: Object store port. Defaults to 443 for HTTPS.
+            description: Object store port. Defaults to 443 for HTTPS, and to 22 for SFTP.
             type: int
           region:
             description: S3 region.
@@ -144,6 +146,16 @@ argument_specs:
           ca_file:
             description: Path to the object store's CA certificate, if it is not in the system trust store.
             type: path
+          user:
+            description: User name on an V(sftp) server.
+            type: str
+          private_key:
+            description: Content of the user's SSH private key, without a passphrase.
+            type: str
+            no_log: true
+          known_hosts:
+            description: All of the V(sftp) server's host keys, as C(ssh-keyscan) prints them. A server with any other key is rejected.
+            type: str
           encrypt:
             description:
               - Whether to encrypt file names and contents before uploading. Defaults to V(true).
@@ -156,8 +168,8 @@ argument_specs:
             no_log: true
           locked:
             description:
-              - Whether the bucket uses versioning and object lock to retain deleted or overwritten objects (docs/backup.md). Preflight issues a warning
-                unless this is V(true). The lock itself is not verified.
+              - Whether the bucket uses versioning and object lock to retain deleted or overwritten objects (docs/immutable_backups.md). Preflight issues
+                a warning unless this is V(true). On S3, C(site.yml) and a daily job verify the lock.
             type: bool
           rate:
             description: Maximum upload rate in bytes per second, such as V(5M). Unlimited by default.

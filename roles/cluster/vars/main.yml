@@ -42,6 +42,7 @@ cluster_packages:
   backup_valkey: [valkey-server, valkey-tools]
   log_rotation: [logrotate]
   offsite: [rclone]
+  object_lock: [python3-boto3]
   encrypted_archives: [age]
   time: [chrony]
   firewall: [nftables]

@@ -28,9 +28,12 @@ PACKAGES = {
     "psycopg2": {"python3-psycopg2"},
     "valkey": {"python3-redis", "python3-valkey"},
     "redis": {"python3-redis"},
+    "boto3": {"python3-boto3"},
+    "botocore": {"python3-boto3"},
 }
 # The hosts on which each role's packages are installed. Checks that run on all hosts query Valkey only on Valkey hosts.
 TIERS = {
+    "backup": ("backup", "object_lock"),
     "haproxy": ("balancer",),
     "monitoring": ("exporters", "valkey"),
     "patroni": ("postgresql",),

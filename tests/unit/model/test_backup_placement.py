@@ -22,7 +22,13 @@ def test_repository_alone_does_not_put_dumps_on_the_data_disk() -> None:
 
 def test_every_member_has_every_job_if_the_files_have_a_place() -> None:
     jobs = list_jobs("db2", **REPOSITORY, backup_dir="/mnt/backups")
-    assert {kind for kind, where in jobs.items() if where == "first"} == {"logical", "valkey", "prune", "drill"}
+    assert {kind for kind, where in jobs.items() if where == "first"} == {
+        "logical",
+        "valkey",
+        "prune",
+        "drill",
+        "names",
+    }
     backup = plan("db2", NO_BACKUP_HOST, backup_dir="/mnt/backups")["backup"]
     assert backup["programs"][0]["settings"]["candidates"] == [ADDRESSES["db1"], ""]
     assert "backup" in [

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0 OR GPL-3.0-or-later
-"""Check the inventory's repositories and off-site targets from one host, using the controller's passphrases. Read-only.
+"""Check the inventory's repositories and off-site targets from one host, using the controller's passphrases.
 
 The checks are:
 
@@ -7,6 +7,7 @@ The checks are:
 - secrets: each reachable destination has a current copy of the secret store.
 - owners: no other cluster is using a destination. An unreachable destination passes, so that an outage does not block site.yml.
 - deletion: no other cluster is using, or has backups in, a repository or backup directory on this host.
+- locks: the access key cannot destroy a version in a locked bucket. Only this check writes anything: a test object.
 """
 
 from __future__ import annotations
@@ -24,11 +25,11 @@ from ...health import Finding
 from ...host.files.content import read_text
 from ...pgbackrest import catalog, command_options, heartbeat, temporary_client
 from ..scheduling import context as contexts
-from . import manifest, offsite, secret_copies, store
+from . import manifest, object_lock, offsite, secret_copies, store
 
 PGBACKREST_CONFIG = "/etc/pgbackrest.conf"
 ARGUMENTS: dict[str, Any] = {
-    "checks": {"type": "list", "elements": "str", "choices": ["passphrases", "secrets", "owners", "deletion"]},
+    "checks": {"type": "list", "elements": "str", "choices": ["passphrases", "secrets", "owners", "deletion", "locks"]},
     "cluster": {"type": "str", "required": True},
     # The addresses of the cluster's hosts.
     "addresses": {"type": "list", "elements": "str", "required": True},
@@ -36,6 +37,7 @@ ARGUMENTS: dict[str, Any] = {
     "store_digest": {"type": "str", "default": ""},
     "repositories": {"type": "list", "elements": "dict", "default": []},
     "offsite": {"type": "list", "elements": "dict", "default": []},
+    "locked_buckets": {"type": "list", "elements": "dict", "default": []},
 }
 RECOVERY_REMEDY = "Correct the passphrase in the inventory, or import it with secrets.yml; see docs/backup.md"
 
@@ -44,12 +46,23 @@ Options = Mapping[str, Any]
 
 def check_destinations(options: Options) -> list[Finding]:
     """Return the findings of the checks in ARGUMENTS. Raises OSError, and OperationError if the host's backup configuration is damaged."""
+    if options["checks"] == ["locks"]:
+        return list(_check_object_locks(options))
     return [
         *(finding for entry in options["repositories"] for finding in _check_repository(entry, options)),
         *(finding for entry in options["offsite"] for finding in _check_offsite_target(entry, options)),
         *(_check_backup_dir_not_shared(options["cluster"]) if "deletion" in options["checks"] else ()),
         *(secret_copies.check_copies(options) if "secrets" in options["checks"] else ()),
     ]
+
+
+def _check_object_locks(options: Options) -> Iterator[Finding]:
+    for entry in options["locked_buckets"]:
+        error = _call_and_return_error(partial(object_lock.verify_lock, entry, options["cluster"]))
+        # An outage must not block a deployment. The scheduled job reports it.
+        if error and error.remedy:
+            actual = f"locked is true, but {error.problem}"
+            yield Finding("backup_unlocked", "critical", entry["name"], actual, "locked versions", f"{error.remedy}.")
 
 
 def _check_repository(entry: command_options.RepositoryEntry, options: Options) -> Iterator[Finding]:

@@ -37,6 +37,11 @@ class RetentionRule:
     monthly: int = 0
     yearly: int = 0
 
+    @property
+    def longest_days(self) -> int:
+        """The age in days of the oldest backup that the rule keeps, if one is taken every day."""
+        return max(self.count, self.days, self.daily, self.weekly * 7, self.monthly * 31, self.yearly * 366)
+
 
 _PERIODS: dict[str, Callable[[datetime.datetime], tuple[int, ...]]] = {
     "daily": lambda moment: (moment.year, moment.month, moment.day),

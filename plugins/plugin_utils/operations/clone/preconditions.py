@@ -9,7 +9,12 @@ from typing import Any
 from ....module_utils.pgbackrest.restore_state import MemberFacts
 from ..framework import Context, Values
 
-REQUIRED = {"s3": ("bucket", "endpoint", "region"), "azure": ("account", "container"), "disk": ("path",)}
+REQUIRED = {
+    "s3": ("bucket", "endpoint", "region"),
+    "azure": ("account", "container"),
+    "sftp": ("endpoint", "user", "private_key", "known_hosts", "path"),
+    "disk": ("path",),
+}
 
 
 def check_clone_source(source: Values, cluster_name: str) -> Iterator[str]:
@@ -36,6 +41,8 @@ def check_clone_options(context: Context) -> Iterator[str]:
         yield f"Cloning requires all hosts, but this run excludes {', '.join(missing)}. Remove --limit."
     if options["confirm_restore"] != name and not context.check_mode:
         yield f"This playbook replaces all PostgreSQL data and physical backups of {name}. To continue, add -e confirm_restore={name}."
+    if options["restore_repository_time"] and options["clone_source"].get("type") != "s3":
+        yield "restore_repository_time requires a clone_source of type s3, in a bucket with versioning."
     if options["restore_action"] != "restore":
         yield "restore_action does not apply to clone.yml. Use it with restore_postgresql.yml."
     if options["confirm_new_cluster"]:
@@ -57,7 +64,10 @@ def check_source_repository(own: Sequence[Values], source: Values, preview: Valu
     """Check that the source is none of the clone's own repositories, and has a suitable backup."""
 
     def get_location(entry: Values) -> list[Any]:
-        return [entry["path"].rstrip("/"), *map(entry.get, ("type", "bucket", "account", "container"))]
+        return [
+            entry["path"].rstrip("/"),
+            *map(entry.get, ("type", "endpoint" if entry["type"] == "sftp" else "bucket", "account", "container")),
+        ]
 
     for entry in own:
         if get_location(entry) == get_location(source):

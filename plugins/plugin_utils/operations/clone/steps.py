@@ -3,8 +3,23 @@
 
 from __future__ import annotations
 
-from ..framework import JsonArgument, StepHost, Tasks, Values, step
+from ..framework import JsonArgument, StepHost, Task, Tasks, Values, step
 from ..restore_postgresql.steps import build_recovery_target, build_restore_task, define_module_step
+
+STAGING_DIRECTORY = "/var/lib/postgresql-clone-source"
+
+
+@step("Download the source repository")
+def download_source(host: StepHost, source: Values, time: str) -> Tasks:
+    """Return what was `copied`."""
+    arguments = {"time": time, "directory": STAGING_DIRECTORY, "timeout": host.options["restore_timeout"]}
+    yield Task("_backup_versions", {"source": JsonArgument(source), **arguments})
+
+
+@step("Delete the download of the source repository")
+def delete_download(_host: StepHost) -> Tasks:
+    """It has the source's unmasked data."""
+    yield Task("_service", {"absent_paths": [STAGING_DIRECTORY]})
 
 
 @step("Inspect the source repository")

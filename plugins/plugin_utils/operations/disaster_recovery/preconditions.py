@@ -27,6 +27,8 @@ def check_recovery_options(context: Context) -> Iterator[str]:
         yield "The inventory has no backup repository. Set pgbackrest_repositories, or add a host to the backup group."
     if context.options["confirm_restore"] != name and not context.check_mode:
         yield f"The original cluster must be permanently shut down. To continue, add -e confirm_restore={name}."
+    if context.options["restore_repository_paths"] and not context.options["restore_repository_time"]:
+        yield "restore_repository_paths applies only together with restore_repository_time."
     for option, default in FIXED_OPTIONS.items():
         if context.options[option] != default:
             yield f"{option} does not apply to disaster recovery. Remove it."

@@ -7,7 +7,7 @@ Until the recovery is complete, the PostgreSQL and Valkey hosts keep a record of
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 
 from ....module_utils.errors import OperationError
 from ....module_utils.formatting import format_count
@@ -37,15 +37,15 @@ def run(context: Context) -> Procedure:
     )
     needs_postgresql, needs_valkey = "postgresql" not in record, bool(has_valkey_backups) and "valkey" not in record
     backup_host = select_backup_host(context.groups, ())
+    readers = list(dict.fromkeys([members[0], *context.list_group_hosts("backup")]))
+    is_copy_pending = yield from _copy_earlier_backups(context, readers if needs_postgresql else [])
 
     context = yield Stage(
         "check_backups", {"skip_rules": _list_skipped_preflight_rules(bool(earlier), bool(with_data["etcd"]))}
     )
-    if needs_postgresql:
+    if needs_postgresql and not is_copy_pending:
         arguments = steps.build_restore_preview_args(context.plan, options, [probes[name] for name in members])
-        previews = yield steps.preview_restore(
-            list(dict.fromkeys([members[0], *context.list_group_hosts("backup")])), arguments
-        )
+        previews = yield steps.preview_restore(readers, arguments)
         raise_if_problems(preconditions.check_backups_restorable(previews))
         for preview in previews.values():
             if "summary" in preview:
@@ -85,6 +85,15 @@ def run(context: Context) -> Procedure:
         engines = (f"PostgreSQL was recovered to {report['postgresql']}.", f"Valkey: {report['valkey']}.")
         yield OperatorMessage(report, summary=join_sentences(*engines, *report["warnings"], report["applications"]))
     yield steps.delete_recovery_record(context.hosts)
+
+
+def _copy_earlier_backups(context: Context, hosts: Sequence[str]) -> Procedure:
+    """Apply restore_repository_time, and return whether check mode has left a destination empty."""
+    time, results = restore_steps.parse_repository_time(context), list[Values]()
+    # Hosts can share a bucket, so they take turns.
+    for host in hosts if time else ():
+        results += (yield steps.copy_earlier_backups([host], time)).values()
+    return (yield from restore_steps.report_copies(results, check_mode=context.check_mode)) and context.check_mode
 
 
 def _list_hosts_with_data(context: Context, probes: Mapping[str, Values], engine: str) -> list[str]:

@@ -21,6 +21,16 @@ def build_restore_preview_args(member_plan: Values, options: Values, probes: lis
     return {"step": ["preview"], "settings": settings, "restore": {"request": build_recovery_target(options)}}
 
 
+@step("Copy the backups as they were at restore_repository_time")
+def copy_earlier_backups(host: StepHost, time: str) -> Tasks:
+    """Return what was `copied`."""
+    if destinations := host.plan["checks"]["queries"].get("destinations"):
+        backup = host.plan["backup"]
+        options = JsonArgument({**destinations, "backup_dir": backup["dir"], "names": backup["destination_names"]})
+        arguments = {"previous": host.options["restore_repository_paths"], "timeout": host.options["restore_timeout"]}
+        yield Task("_backup_versions", {"destinations": options, "time": time, **arguments})
+
+
 @step("Inspect the backup repositories")
 def preview_restore(host: StepHost, arguments: Values) -> Tasks:
     """Return a `summary` of the backup in the repositories that the host accesses directly, or the `problem`."""

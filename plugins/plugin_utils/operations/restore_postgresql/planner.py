@@ -73,7 +73,7 @@ def plan_restore(
     # Until data is touched the cluster may still run and fail over, so an earlier plan is not reused.
     if state is None or state.phase == PLANNED:
         serial = max(host.state.serial for host in hosts) + 1
-        state = RestoreState(serial, new_id, _find_most_advanced_member(hosts), PLANNED, delta)
+        state = RestoreState(serial, new_id, find_most_advanced_member(hosts), PLANNED, delta)
     if state.delta != delta:
         raise OperationError(
             f"Restore {state.id} was started with restore_delta={state.delta}",
@@ -136,7 +136,7 @@ def plan_rollback(hosts: Sequence[MemberFacts]) -> RestoreAssignments:
             f"Restore {state.id} is a delta restore and has already overwritten the data on {state.host}",
             "Rerun the restore, changing the target if necessary",
         )
-    names, best = _list_host_names(hosts), _find_most_advanced_member(hosts)
+    names, best = _list_host_names(hosts), find_most_advanced_member(hosts)
     if state.host not in names:
         # Whether that host had reset the DCS is unknown.
         state = replace(state, dcs_reset=True)
@@ -175,5 +175,6 @@ def _list_host_names(hosts: Sequence[MemberFacts]) -> list[str]:
     return [host.name for host in hosts]
 
 
-def _find_most_advanced_member(hosts: Sequence[MemberFacts]) -> str:
+def find_most_advanced_member(hosts: Sequence[MemberFacts]) -> str:
+    """Return the member on which a new restore runs, or that starts first after a rollback."""
     return max(hosts, key=lambda h: (h.running and h.primary, h.promotable, h.timeline, h.primary, h.position)).name

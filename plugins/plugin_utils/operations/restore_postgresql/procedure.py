@@ -8,7 +8,7 @@ there, the replicas and the archive are untouched, which is why a rollback is po
 from __future__ import annotations
 
 import datetime
-from collections.abc import Generator, Sequence
+from collections.abc import Callable, Generator, Sequence
 from dataclasses import asdict, replace
 from typing import Any
 
@@ -60,11 +60,11 @@ def run(context: Context) -> Procedure:
 
 
 def restore_cluster(
-    context: Context, choice: str, clone: CloneOptions | None = None
+    context: Context, choice: str, clone: CloneOptions | None = None, prepare: Callable[[str], Step] | None = None
 ) -> Generator[Request, Any, RestoreAssignments]:
     """Replace the data, start the primary and its archiving, and return the work while the replicas are still being copied.
 
-    choice is the value of restore_unfinished.
+    choice is the value of restore_unfinished. prepare returns a step for the host that is about to read the backups.
     """
     options, members = context.options, context.list_play_hosts("postgresql")
     absent = [name for name in context.groups["postgresql"] if name not in members]
@@ -83,6 +83,8 @@ def restore_cluster(
         context, hosts, steps.build_recovery_target(options) | (clone.restore_request_fields if clone else {}), choice
     )
     restore_host = work.state.host if is_restore else ""
+    if prepare and work.to_restore:
+        yield prepare(restore_host)
     # If possible, check etcd from another host while the restore host reads the repositories.
     dcs_client = min((host.name for host in hosts if host.configured), key=work.state.host.__eq__, default="")
     planners = [name for name in members if name in (dcs_client, restore_host)]

@@ -3,10 +3,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
-from ..framework import Step, StepHost, Task, Tasks, Values, step
+from ....module_utils.errors import OperationError
+from ....module_utils.pgbackrest.recovery import parse_timestamp
+from ..framework import Context, OperatorMessage, Procedure, Step, StepHost, Task, Tasks, Values, step
 from ..shared_steps import START_PATRONI, SUPPRESS_PRIMARY_ALERTS, wait_for_member
 from .planner import RestoreAssignments
 
@@ -16,6 +18,26 @@ REQUEST_OPTIONS = ("type", "target", "exclusive", "label", "timeline", "system_i
 def build_recovery_target(options: Values) -> dict[str, Any]:
     """Return the recovery target that the operator has requested."""
     return {name: options[f"restore_{name}"] for name in REQUEST_OPTIONS}
+
+
+def parse_repository_time(context: Context) -> str:
+    """Return restore_repository_time in the form that rclone accepts, or an empty string. Raises OperationError."""
+    if not (text := context.options["restore_repository_time"]):
+        return ""
+    moment = parse_timestamp(text, "restore_repository_time")
+    if moment.timestamp() > context.start_time:
+        raise OperationError(
+            f"restore_repository_time {text} is in the future", "Choose a time before the backups were damaged"
+        )
+    return moment.strftime("%Y-%m-%dT%H:%M:%SZ")
+
+
+def report_copies(results: Iterable[Values], *, check_mode: bool) -> Procedure:
+    """Announce each copy in the results of the _backup_versions module, and return whether there is any."""
+    lines = dict.fromkeys(line for result in results for line in result.get("copied", ()))
+    for line in lines:
+        yield OperatorMessage(f"{'Would copy' if check_mode else 'Copied'} {line}.")
+    return bool(lines)
 
 
 def build_restore_task(host: StepHost, module_steps: Sequence[str], arguments: Values, **settings: Any) -> Task:
