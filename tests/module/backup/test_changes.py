@@ -133,6 +133,27 @@ def test_every_mistake_and_no_decoy_is_listed_and_undone(version: int, steps: in
 
 
 @pytest.mark.parametrize(
+    ("sql", "first"),
+    [
+        ("TRUNCATE one; TRUNCATE two; TRUNCATE three; ALTER TABLE one ALTER id TYPE bigint", "TRUNCATE"),
+        ("TRUNCATE one; TRUNCATE two; TRUNCATE three; ALTER TABLE one DROP CONSTRAINT one_pkey", "TRUNCATE"),
+        ("TRUNCATE one, two, three; ALTER TABLE two ALTER id TYPE bigint", "TRUNCATE"),
+        ("TRUNCATE one; TRUNCATE two; TRUNCATE three; DROP TABLE one", "DROP TABLE"),
+        ("DROP TABLE one; TRUNCATE two; TRUNCATE three; ALTER TABLE two ALTER id TYPE bigint", "DROP TABLE"),
+        ("TRUNCATE two; DROP TABLE one; TRUNCATE three; ALTER TABLE three ALTER id TYPE bigint", "DROP TABLE"),
+    ],
+)
+def test_truncations_are_found_if_the_transaction_deletes_their_new_files(
+    cluster: ArchivedCluster, sql: str, first: str
+) -> None:
+    for name in ("one", "two", "three"):
+        cluster.run_script(f"CREATE TABLE {name} (id int PRIMARY KEY, note text UNIQUE)", "shop")
+    recording.record_names(cluster.context)
+    found = {one["table"]: one["action"] for one in make_mistake(cluster, f"BEGIN; {sql}; COMMIT")["changes"]}
+    assert found == {"public.one": first, "public.two": "TRUNCATE", "public.three": "TRUNCATE"}
+
+
+@pytest.mark.parametrize(
     ("sql", "changes"),
     [
         ('DELETE FROM "Sales".orders', ["DELETE Sales.orders 200", "DELETE public.lines 10"]),

@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import datetime
 import itertools
+import math
 import operator
 import re
 from collections import Counter, defaultdict
@@ -151,7 +152,10 @@ class FileChanges:
         created = {file: path for _position, path, file in sorted(activity.creations)}
         statistics = [tuple(map(int, entry.split("/"))) for entry in parts.get("dropped stats", "").split()]
         self._databases = [database for kind, database, _oid in statistics if kind == _DATABASE_STATISTICS]
-        self._dropped = {(database, oid): 1 for kind, database, oid in statistics if kind == _RELATION_STATISTICS}
+        # The position of each relation in the order of the drops.
+        self._dropped = {
+            (one[1], one[2]): index for index, one in enumerate(statistics) if one[0] == _RELATION_STATISTICS
+        }
         # The relations that the transaction both created and dropped.
         self._scratch = deleted.keys() & created.keys() & self._dropped.keys()
         self._deleted = {file: path for file, path in deleted.items() if file not in self._scratch}
@@ -175,7 +179,7 @@ class FileChanges:
                 names.add_inferred_file(new, relation)
                 is_copied = new in self._dropped or new in self._built or self._created[new] != self._deleted[old]
             if relation.kind == TABLE and (not new or new in self._emptied or not is_copied):
-                yield Change(TRUNCATE if new else DROP_TABLE, relation)
+                yield Change(DROP_TABLE if relation[:2] in self._dropped else TRUNCATE, relation)
         # CREATE DATABASE logs the pages of every file, including the catalogs.
         if any(number < FIRST_USER_OID for _database, number in self._built):
             return
@@ -190,27 +194,43 @@ class FileChanges:
         """Yield each deleted file, its relation, and the relation's new file unless it was dropped.
 
         Files are deleted in the order in which their replacements were created, or in which their transient relations were dropped.
-        The two interleave only while a rewrite rebuilds the indexes.
+        The two interleave only while a rewrite rebuilds the indexes. A relation can also get a new file before it is dropped, as does
+        the TOAST table of a table that is truncated and then rewritten. TRUNCATE handles a table before its dependents, and DROP after.
         """
         order = {file: index for index, file in enumerate(self._created)}
         transient = [file for file in self._dropped if file in order][::-1]
         replacements = [file for file in order if file not in self._dropped and not self.is_new_relation(file)][::-1]
-        for old in self._deleted:
+        # The new file of the table whose dependents are being truncated.
+        truncated: File | None = None
+        for old, following in itertools.zip_longest(self._deleted, list(self._deleted)[1:]):
             relation = names.find_by_file(old, moment)
+            is_rewriting = transient and replacements and order[transient[-1]] < order[replacements[-1]]
+            candidate = replacements[-1] if replacements and not is_rewriting else None
+            if old in order:
+                truncated = None
+            elif relation.kind == TABLE:
+                dependent = names.find_by_file(following or old, moment)
+                drops = [self._dropped.get(one[:2], math.inf) for one in (dependent, relation)]
+                truncated = candidate if relation[:2] not in self._dropped or drops[0] < drops[1] else None
             if old in replacements:
-                # The table was truncated and then dropped.
+                # A table without dependents was truncated and then dropped.
                 replacements.remove(old)
-            elif (relation.database, relation.oid) in self._dropped:
+            elif relation[:2] in self._dropped and not self._was_truncated_first(relation, candidate, truncated):
                 yield old, relation, None
             elif not (transient or replacements):
                 # pg_repack swaps the files in an earlier transaction.
                 continue
-            elif transient and not (
-                replacements and (relation.kind == INDEX or order[replacements[-1]] < order[transient[-1]])
-            ):
-                yield old, relation, transient.pop()
-            else:
+            elif candidate or (replacements and relation.kind == INDEX):
                 yield old, relation, replacements.pop()
+            else:
+                yield old, relation, transient.pop()
+
+    def _was_truncated_first(self, dropped: Relation, candidate: File | None, truncated: File | None) -> bool:
+        """Return whether a dropped relation got the next new file when its table got the file `truncated`."""
+        if not truncated or candidate not in self._deleted:
+            return False
+        # Even an empty index has page images. A TOAST table is dropped only together with its table's file.
+        return candidate in self._built if dropped.kind == INDEX else truncated in self._deleted
 
 
 def list_running_transaction_bounds(text: str) -> list[tuple[int, int]]:
