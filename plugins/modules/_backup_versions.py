@@ -32,8 +32,9 @@ import math
 
 from ansible.module_utils.basic import AnsibleModule
 
+from ..module_utils.backup.physical import earlier_state
 from ..module_utils.backup.scheduling.context import hold_host_lock
-from ..module_utils.backup.storage import earlier_state, secret_copies
+from ..module_utils.backup.storage import secret_copies
 from ..module_utils.errors import OperationError
 from ..module_utils.host.progress.stall import fail_if_stalled
 

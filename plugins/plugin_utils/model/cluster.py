@@ -136,21 +136,7 @@ class ClusterHost:
     @cached_property
     def platform(self) -> Platform:
         """The installed versions, falling back to the apt candidates and then to the release's. Raises OperationError."""
-        facts, settings, releases = self.facts or HostFacts(""), self.settings, role_specs.load_os_releases()
-        if facts.release not in releases:
-            raise OperationError(f"OS release {facts.release!r} is not supported", f"Use one of {', '.join(releases)}.")
-        release, recorded = releases[facts.release], facts.postgresql_version
-        declared, default = str(settings.cluster_postgresql_version or ""), str(release["postgresql"])
-        is_installed = f"postgresql-{recorded}" in facts.packages
-        current = versions.select_postgresql_major(declared, recorded, default, installed=is_installed)
-        major = settings.planned_postgresql_version or current
-        packages = {
-            name: [package.replace("VERSION", major) for package in listed]
-            for name, listed in role_specs.load_package_sets(release).items()
-        }
-        packages["valkey"] += include_if(settings.valkey_mode == "replication", "valkey-sentinel")
-        components = {**release.get("versions", versions.OLDEST), **facts.component_versions}
-        return Platform(release, major, declared or max(current, default, key=int), components, packages)
+        return _build_platform(self)
 
     def locate_certificate(self, name: str) -> str:
         """Return the path of a certificate file on the host."""
@@ -258,6 +244,24 @@ class ClusterHost:
         if self.settings.cluster_pgbouncer_user != "auto":
             return self.settings.cluster_pgbouncer_user
         return "postgres" if self.facts and self.facts.pgbouncer_user == "postgres" else "pgbouncer"
+
+
+def _build_platform(host: ClusterHost) -> Platform:
+    facts, settings, releases = host.facts or HostFacts(""), host.settings, role_specs.load_os_releases()
+    if facts.release not in releases:
+        raise OperationError(f"OS release {facts.release!r} is not supported", f"Use one of {', '.join(releases)}.")
+    release, recorded = releases[facts.release], facts.postgresql_version
+    declared, default = str(settings.cluster_postgresql_version or ""), str(release["postgresql"])
+    is_installed = f"postgresql-{recorded}" in facts.packages
+    current = versions.select_postgresql_major(declared, recorded, default, installed=is_installed)
+    major = settings.planned_postgresql_version or current
+    packages = {
+        name: [package.replace("VERSION", major) for package in listed]
+        for name, listed in role_specs.load_package_sets(release).items()
+    }
+    packages["valkey"] += include_if(settings.valkey_mode == "replication", "valkey-sentinel")
+    components = {**release.get("versions", versions.OLDEST), **facts.component_versions}
+    return Platform(release, major, declared or max(current, default, key=int), components, packages)
 
 
 def _build_repositories(host: ClusterHost) -> list[BackupRepository]:

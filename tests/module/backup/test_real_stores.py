@@ -19,11 +19,10 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.backup import
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.changes import recording, search
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.logical import logical_backup, restore
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.logical.restore_request import RestoreRequest
-from ansible_collections.holdfast.persistence.plugins.module_utils.backup.physical import physical_backup
+from ansible_collections.holdfast.persistence.plugins.module_utils.backup.physical import earlier_state, physical_backup
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.scheduling.context import BackupContext
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.scheduling.jobs import BackupJob
 from ansible_collections.holdfast.persistence.plugins.module_utils.backup.storage import (
-    earlier_state,
     object_lock,
     offsite,
     store,

@@ -52,7 +52,7 @@ class MemberWal(NamedTuple):
     timeline: int
 
 
-class WalReader:
+class WalHistory:
     """The WAL that leads to the primary's current position, or without a primary to the end of the archive.
 
     first and last are segment numbers, and first_archived is the Unix time of the first. warnings grows with the segments that
@@ -61,7 +61,6 @@ class WalReader:
 
     def __init__(self, context: BackupContext) -> None:
         self._context, self.warnings = context, list[str]()
-        self._directory = os.path.join(context.backup_dir, service_user.SERVERS_DIRECTORY, "holdfast-wal")
         self._members = self._find_members()
         catalog = physical_backup.read_catalog(context)
         problems = [f"Cannot read repository {number}: {text}" for number, text in catalog.errors.items()]
@@ -110,6 +109,58 @@ class WalReader:
             gaps.append((timelines.WalSegmentGap(timeline, first, segment), is_on_member))
         return gaps
 
+    def _find_members(self) -> list[MemberWal]:
+        """Return the members that respond, with the leader last, or none if the leader does not."""
+        members: list[MemberWal] = []
+        try:
+            ranked = contexts.rank_dump_sources(contexts.query_patroni_cluster(self._context))
+            if not (ranked and ranked[-1].is_leader):
+                raise OperationError("The cluster has no healthy leader")
+            for member in reversed(ranked):
+                client = logical_backup.build_dump_client(self._context, member.host)
+                with (
+                    contextlib.suppress(OperationError) if members else contextlib.nullcontext(),
+                    client.connect() as session,
+                ):
+                    ((position, file),) = session.fetch_rows(_POSITION)
+                    timeline = repository.parse_timeline(file) if file else member.timeline or 0
+                    members.append(MemberWal(client, int(position), timeline))
+        except OperationError as error:
+            self.warnings.append(f"Only the archive was searched. {error}.")
+        return members[::-1]
+
+    def _read_forks(self) -> tuple[timelines.TimelineFork, ...]:
+        known = self._archive.get(self._timeline)
+        if self._timeline == 1 or (known and known.forks):
+            return known.forks if known else ()
+        name = timelines.format_history_file_name(self._timeline)
+        if not (content := self._read_member_file(name, SEGMENT_BYTES, 0)):
+            raise OperationError(f"Neither the archive nor a member has {name}", "Repair WAL archiving")
+        return timelines.parse_timeline_history(content.decode(errors="replace"))
+
+    def _find_timeline(self, segment: int) -> int:
+        # The segment that contains a fork is complete only on the new timeline.
+        return next((one.timeline for one in self._forks if segment < one.position // SEGMENT_BYTES), self._timeline)
+
+    def _read_member_file(self, name: str, size: int, position: int) -> bytes:
+        """Return the beginning of a file in pg_wal from the first member that has reached a position, or nothing."""
+        for member in (member for member in self._members if member.position >= position):
+            try:
+                sql = f"SELECT pg_read_binary_file({quote_literal(f'pg_wal/{name}')}, 0, {size}, true)"
+                if content := member.client.fetch_value(sql):
+                    return bytes(content)
+            except OperationError as error:
+                self.warnings.append(f"Cannot read {name} on a member: {error}. Run site.yml.")
+        return b""
+
+
+class WalReader(WalHistory):
+    """Fetches the segments into a temporary directory, and runs pg_waldump on them."""
+
+    def __init__(self, context: BackupContext) -> None:
+        super().__init__(context)
+        self._directory = os.path.join(context.backup_dir, service_user.SERVERS_DIRECTORY, "holdfast-wal")
+
     def read_records(
         self, first: int, last: int, resource_managers: Sequence[str]
     ) -> Generator[tuple[int, str], None, None]:
@@ -154,39 +205,6 @@ class WalReader:
         """Return the file of a fetched segment. pg_waldump reads only one timeline, so all are named as if they were on the first."""
         return os.path.join(self._directory, timelines.format_segment_name(1, segment))
 
-    def _find_members(self) -> list[MemberWal]:
-        """Return the members that respond, with the leader last, or none if the leader does not."""
-        members: list[MemberWal] = []
-        try:
-            ranked = contexts.rank_dump_sources(contexts.query_patroni_cluster(self._context))
-            if not (ranked and ranked[-1].is_leader):
-                raise OperationError("The cluster has no healthy leader")
-            for member in reversed(ranked):
-                client = logical_backup.build_dump_client(self._context, member.host)
-                with (
-                    contextlib.suppress(OperationError) if members else contextlib.nullcontext(),
-                    client.connect() as session,
-                ):
-                    ((position, file),) = session.fetch_rows(_POSITION)
-                    timeline = repository.parse_timeline(file) if file else member.timeline or 0
-                    members.append(MemberWal(client, int(position), timeline))
-        except OperationError as error:
-            self.warnings.append(f"Only the archive was searched. {error}.")
-        return members[::-1]
-
-    def _read_forks(self) -> tuple[timelines.TimelineFork, ...]:
-        known = self._archive.get(self._timeline)
-        if self._timeline == 1 or (known and known.forks):
-            return known.forks if known else ()
-        name = timelines.format_history_file_name(self._timeline)
-        if not (content := self._read_member_file(name, SEGMENT_BYTES, 0)):
-            raise OperationError(f"Neither the archive nor a member has {name}", "Repair WAL archiving")
-        return timelines.parse_timeline_history(content.decode(errors="replace"))
-
-    def _find_timeline(self, segment: int) -> int:
-        # The segment that contains a fork is complete only on the new timeline.
-        return next((one.timeline for one in self._forks if segment < one.position // SEGMENT_BYTES), self._timeline)
-
     def _start_fetches(self, segment: int) -> Iterator[ChildProcess]:
         """Start a download from one repository after the other."""
         name = timelines.format_segment_name(self._find_timeline(segment), segment)
@@ -219,17 +237,6 @@ class WalReader:
             with run_as_user(USER):
                 Path(self.get_path(segment)).write_bytes(content.ljust(SEGMENT_BYTES, b"\0"))
         return bool(content)
-
-    def _read_member_file(self, name: str, size: int, position: int) -> bytes:
-        """Return the beginning of a file in pg_wal from the first member that has reached a position, or nothing."""
-        for member in (member for member in self._members if member.position >= position):
-            try:
-                sql = f"SELECT pg_read_binary_file({quote_literal(f'pg_wal/{name}')}, 0, {size}, true)"
-                if content := member.client.fetch_value(sql):
-                    return bytes(content)
-            except OperationError as error:
-                self.warnings.append(f"Cannot read {name} on a member: {error}. Run site.yml.")
-        return b""
 
     def _run_waldump(self, segment: int, start: int, resource_managers: Sequence[str]) -> Iterator[str]:
         end = min(self._end, (segment + 1) * SEGMENT_BYTES)

@@ -19,9 +19,9 @@ from ...formatting import format_count, format_size
 from ...host.files.content import create_directories
 from ...host.files.privileges import chown_tree
 from ...host.progress.progress_file import ProgressFile
-from ..physical import snapshots
 from ..scheduling.context import BackupContext
-from . import manifest, object_lock, offsite, store
+from ..storage import manifest, object_lock, offsite, store
+from . import snapshots
 
 # In the new location. It has the `source` and the `time` of the copy, and whether that `is_complete`.
 ORIGIN_FILE = "holdfast-origin.json"
