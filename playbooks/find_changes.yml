@@ -23,7 +23,7 @@
         arguments: [find-changes]
         request:
           since: "{{ __options.find_changes_since }}"
-          until: "{{ __options.find_changes_until }}"
+          until: "{{ __options.find_changes_until }}" # noqa: jinja[spacing]
           database: "{{ __options.find_changes_database }}"
           table: "{{ __options.find_changes_table }}"
           min_rows: "{{ __options.find_changes_min_rows }}"

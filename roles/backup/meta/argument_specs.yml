@@ -93,7 +93,7 @@ argument_specs:
           valkey: {daily: 7, weekly: 4, monthly: 12}
           events: {daily: 7, weekly: 4, monthly: 12}
       backup_offsite:
-        description: Object stores and SFTP servers that receive a copy of every successful dump and Valkey backup. pgBackRest uploads physical backups separately.
+        description: Buckets and SFTP servers that receive a copy of every successful dump and Valkey backup. pgBackRest uploads physical backups separately.
         type: list
         elements: dict
         default: []

@@ -101,7 +101,7 @@ class ArchivedCluster:
 
     def run_script(self, script: str, database: str) -> None:
         """Run a script with psql as the application."""
-        command = [self.programs.directory / "psql", "-qX", "--set=ON_ERROR_STOP=1", "-h", self.primary.directory]
+        command = [f"{self.programs.directory}/psql", "-qX", "--set=ON_ERROR_STOP=1", f"-h{self.primary.directory}"]
         done = subprocess.run(
             [*command, "-U", "app", database], input=script, text=True, capture_output=True, check=False
         )

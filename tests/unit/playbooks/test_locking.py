@@ -10,7 +10,7 @@ import pytest
 from .play_files import PLAYBOOKS, list_playbook_tasks
 
 UNLOCKED = {
-    **dict.fromkeys(("check", "preflight", "report", "status"), "it is read-only"),
+    **dict.fromkeys(("check", "find_changes", "preflight", "report", "status"), "it is read-only"),
     **dict.fromkeys(
         ("endpoints", "init", "kubernetes"),
         "it writes only on the controller or on application hosts",

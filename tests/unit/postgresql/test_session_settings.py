@@ -39,7 +39,11 @@ EXCEPTIONS = {
     "psql: arguments.py",
     # The host of a server that is being adopted may have no driver.
     "psql: _postgresql_standalone.py",
+    # These stream COPY data from one server to another.
+    "psql: bulk_load.py",
+    "psql: undo.py",
     # A subscription's connection string is used by the server.
+    "connection string: source.py",
     "connection string: initial_sync.py",
     # pg_basebackup opens a physical replication connection, and records the string as primary_conninfo.
     "connection string: target_server.py",
