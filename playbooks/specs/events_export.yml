@@ -44,7 +44,7 @@ argument_specs:
         choices: [include, exclude, only]
         default: include
       events_export_format:
-        description: Output format. Use an archive to import the events later, or JSON Lines to inspect them or process them with other tools.
+        description: Output format. Both can be imported. An archive is faster, and JSON Lines can be processed with other tools.
         type: str
         choices: [archive, jsonl]
         default: archive

@@ -51,7 +51,7 @@ options:
     choices: [include, exclude, only]
     default: include
   format:
-    description: Output format. Only V(archive) can be imported. V(jsonl) writes JSON Lines for inspection and external tools.
+    description: Output format. V(archive) is faster to import. V(jsonl) writes JSON Lines, which other tools can also read.
     type: str
     choices: [archive, jsonl]
     default: archive

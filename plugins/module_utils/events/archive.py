@@ -27,7 +27,9 @@ VERSION_ENCRYPTED = 2
 READABLE_VERSIONS = (1, 2)
 ENGINE = "events"
 MARTEN, AKKA = "marten", "akka"
-COPY_TEXT, JSON_LINES = "copy-text", "jsonl"
+COPY_TEXT, JSON_LINES = "copy-text", "json-lines"
+# The JSON Lines of release 0.3, which have only the events and the streams.
+INCOMPLETE_JSON_LINES = "jsonl"
 ENCODINGS = {"archive": COPY_TEXT, "jsonl": JSON_LINES}
 ROLES = (
     "events",
@@ -67,7 +69,7 @@ class Archive:
     """The contents of an archive.
 
     kind: `marten` or `akka`.
-    encoding: `copy-text` (importable) or `jsonl`.
+    encoding: COPY_TEXT, JSON_LINES or INCOMPLETE_JSON_LINES.
     shape: the result of marten_schema.serialize_store_layout().
     selection: the event filters.
     source: the source server, database and snapshot.
@@ -172,7 +174,7 @@ def _parse_manifest_section(section: Mapping[str, Any]) -> Archive:
     parts = tuple(ArchivePart(**{**part, "columns": tuple(part["columns"])}) for part in section["parts"])
     names = set(Archive.__dataclass_fields__) - {"parts"}
     found = Archive(**{name: section[name] for name in names}, parts=parts)
-    if found.kind not in (MARTEN, AKKA) or found.encoding not in ENCODINGS.values():
+    if found.kind not in (MARTEN, AKKA) or found.encoding not in (*ENCODINGS.values(), INCOMPLETE_JSON_LINES):
         raise ValueError(f"kind {found.kind}, encoding {found.encoding}")
     wrong = [part.role for part in parts if part.role not in ROLES]
     if wrong:
@@ -187,8 +189,8 @@ def require_importable_archive(archive: Archive, kind: str) -> None:
         raise OperationError(
             f"Archive {archive.name} contains {archive.kind} events, not {kind} events. Import it with {program}."
         )
-    if archive.encoding != COPY_TEXT:
+    if archive.encoding == INCOMPLETE_JSON_LINES:
         raise OperationError(
-            f"{archive.name} is in {archive.encoding} format, which is intended for inspection and external tools and cannot be imported. "
-            "Rerun the export with format=archive."
+            f"{archive.name} is a JSON Lines export of release 0.3, which lacks the tags and the list of partial streams",
+            "Export the events again.",
         )

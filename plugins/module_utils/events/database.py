@@ -25,8 +25,8 @@ _LONGEST_ERROR = 1500
 _SETTINGS = {"timezone": "UTC", "intervalstyle": "iso_8601", "jit": "off"}
 # SQLSTATE codes.
 LOCK_TIMEOUT, UNIQUE_VIOLATION, PERMISSION_DENIED = "55P03", "23505", "42501"
-# Writes a single column as unescaped lines. Values must not contain control characters.
-AS_LINES = "WITH (FORMAT csv, QUOTE E'\\x01', DELIMITER E'\\x02')"
+# COPY options for a single column as unescaped lines. Values must not contain control characters.
+AS_LINES = "FORMAT csv, QUOTE E'\\x01', DELIMITER E'\\x02'"
 
 
 @dataclass(frozen=True)
@@ -134,7 +134,7 @@ def translate_sql_error(state: str, problem: str, consequence: str = "") -> Iter
 
 def _copy_to_descriptor(run: Callable[[str], int], options: str, query: str, descriptor: int) -> int:
     with _open_descriptor_path(descriptor) as path:
-        return run(f"\\copy ({_collapse_to_one_line(query)}) TO '{path}' {options}")
+        return run(f"\\copy ({_collapse_to_one_line(query)}) TO '{path}' {options and f'WITH ({options})'}")
 
 
 @contextlib.contextmanager

@@ -63,7 +63,7 @@ def _verify_archive(context: BackupContext, label: str) -> DrillResult:
         archive, path = export.load_archive(context.backup_dir, label)
         rpo = begin - manifests.parse_timestamp(archive.source["time"])
         # By design, this host cannot decrypt an encrypted archive.
-        if archive.encoding == archives.JSON_LINES or archive.recipients:
+        if archive.encoding != archives.COPY_TEXT or archive.recipients:
             checks = [DrillCheck("files", True, f"{len(archive.parts)} files match their SHA-256 checksums")]
         else:
             with run_temporary_server(

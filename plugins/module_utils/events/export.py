@@ -247,13 +247,10 @@ def export_store(
         _require_tenants_exist(session, layout, options.selection)
         planned, counted = _plan_sequence_ranges(session, layout, options)
         tasks = marten.plan_export_tasks(
-            layout,
-            options.selection,
-            planned,
-            documents=options.documents,
-            extra_tables=carried,
-            as_json=options.format == "jsonl",
+            layout, options.selection, planned, documents=options.documents, extra_tables=carried
         )
+        if options.format == "jsonl":
+            tasks = [marten.convert_to_json_lines(task) for task in tasks]
         if check:
             return {"layout": serialize_store_layout(layout), "events": counted, "parts": [task.file for task in tasks]}
         partitions = {partition.tenant: partition for partition in marten.select_partitions(layout, options.selection)}

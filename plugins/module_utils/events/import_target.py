@@ -5,14 +5,14 @@ from __future__ import annotations
 
 import os
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from ..errors import OperationError
 from ..postgresql.client import Connection
 from ..postgresql.sql import quote_identifier, quote_literal
 from . import compression, marten
-from .archive import Archive, ArchivePart
-from .database import LOCK_TIMEOUT, EventStoreDatabase, translate_sql_error
+from .archive import JSON_LINES, Archive, ArchivePart
+from .database import AS_LINES, LOCK_TIMEOUT, EventStoreDatabase, translate_sql_error
 from .marten_schema import (
     PROGRESSION,
     StoreLayout,
@@ -30,7 +30,7 @@ BATCH = 10_000
 MAX_LISTED = 5
 IMPORT_LOCK_SECONDS = 5
 LOCK_SECONDS = 30
-_WIDER = "stage_wider"
+_WIDER, _LINES = "stage_wider", "stage_lines"
 
 
 @dataclass(frozen=True)
@@ -108,15 +108,37 @@ class MartenImportSession:
         written = self.columns.get(part.table, part.columns)
         obsolete = [name for name in part.columns if name not in written]
         if not obsolete:
-            copy_part_file(session, part, table, self.directory, self.desired.identity)
+            self._load_part(session, part, table)
             return
         # COPY cannot skip input columns.
         listed = format_columns(written)
         session.execute(marten.build_staging_table_sql(self.layout, part.table, _WIDER, written))
         session.execute(f"ALTER TABLE {_WIDER} {', '.join(f'ADD {quote_identifier(name)} text' for name in obsolete)}")
-        copy_part_file(session, part, _WIDER, self.directory, self.desired.identity)
+        self._load_part(session, part, _WIDER)
         session.execute(f"INSERT INTO {table} ({listed}) SELECT {listed} FROM {_WIDER}")
         session.execute(f"DROP TABLE {_WIDER}")
+
+    def _load_part(self, session: Connection, part: ArchivePart, table: str) -> None:
+        if self.archive.encoding != JSON_LINES:
+            copy_part_file(session, part, table, self.directory, self.desired.identity)
+            return
+        session.execute(f"CREATE TEMPORARY TABLE {_LINES} (line json)")
+        copy_part_file(
+            session, replace(part, columns=("line",)), _LINES, self.directory, self.desired.identity, options=AS_LINES
+        )
+        types = self.archive.tables.get(part.table, {}).get("columns", {})
+        # json_populate_record would turn a JSON null into NULL.
+        values = (
+            f"l.line -> {quote_literal(name)}"
+            if types.get(name) in ("json", "jsonb")
+            else f"r.{quote_identifier(name)}"
+            for name in part.columns
+        )
+        session.execute(
+            f"INSERT INTO {table} ({format_columns(part.columns)}) SELECT {', '.join(values)} "
+            f"FROM {_LINES} l, json_populate_record(NULL::{table}, l.line) r"
+        )
+        session.execute(f"DROP TABLE {_LINES}")
 
     def lock_tables(self, session: Connection, mode: str, *tables: Table) -> None:
         """Lock tables against writes until the transaction ends. Reads are not blocked. Raises OperationError."""
@@ -157,10 +179,12 @@ class MartenImportSession:
         return found
 
 
-def copy_part_file(session: Connection, part: ArchivePart, table: str, directory: str, identity: str) -> None:
-    """Copy a part's file into a table. Raises OperationError if the row count differs from the manifest."""
+def copy_part_file(
+    session: Connection, part: ArchivePart, table: str, directory: str, identity: str, *, options: str = ""
+) -> None:
+    """Copy a part's file into a table, with COPY options. Raises OperationError if the row count differs from the manifest."""
     with compression.open_decompressed_file(os.path.join(directory, part.file), identity) as descriptor:
-        rows = session.copy_from(f"{table} ({format_columns(part.columns)})", descriptor)
+        rows = session.copy_from(f"{table} ({format_columns(part.columns)})", descriptor, options)
     if rows != part.rows:
         raise OperationError(
             f"{part.file} contains {rows} rows instead of {part.rows}", "Use another copy of the archive."

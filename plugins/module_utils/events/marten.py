@@ -8,8 +8,9 @@ row up to HighWaterMark. It waits at sequence gaps and treats them as permanent 
 
 from __future__ import annotations
 
+import json
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from ..postgresql.sql import quote_identifier, quote_literal
 from . import foreign_keys, ranges
@@ -81,15 +82,13 @@ def plan_export_tasks(
     *,
     documents: bool,
     extra_tables: Sequence[Table],
-    as_json: bool,
 ) -> list[ExportTask]:
     """Return the export tasks, starting with events.
 
     `planned` lists the event ranges, and `extra_tables` those to export in full. `documents` includes document and daemon tables.
-    `as_json` selects JSON Lines instead of COPY text.
     """
     partitions = select_partitions(layout, selection)
-    listed = _build_select_list(layout.events, "e", as_json)
+    listed = layout.events.format_columns("e.")
     found = []
     for number, part in enumerate(planned, 1):
         partition = partitions[part.partition]
@@ -100,10 +99,8 @@ def plan_export_tasks(
             ExportTask(file, table.name, "events", query, table.names, partition.tenant, part.first, part.last)
         )
     within = _build_range_condition(planned)
-    streams, cuts = _build_stream_queries(layout, selection, within, as_json)
+    streams, cuts = _build_stream_queries(layout, selection, within)
     found.append(ExportTask("streams", layout.streams.name, "streams", streams, layout.streams.names))
-    if as_json:
-        return found
     if cuts:
         found.append(ExportTask("cuts", "cut_streams", "cuts", cuts, (*layout.stream_key_columns, *CUT_COLUMNS)))
     is_filtered = not selection.has_complete_streams or bool(selection.tenants)
@@ -122,9 +119,15 @@ def build_range_conditions(selection: EventFilter, tenant: str, first: int, last
     return [f"e.seq_id BETWEEN {first} AND {last}", *ranges.build_filter_conditions(selection, has_tenants=not tenant)]
 
 
-def _build_select_list(table: Table, alias: str, as_json: bool) -> str:
-    pairs = ", ".join(f"{quote_literal(name)}, {alias}.{quote_identifier(name)}" for name in table.names)
-    return f"json_build_object({pairs})" if as_json else table.format_columns(f"{alias}.")
+def convert_to_json_lines(task: ExportTask) -> ExportTask:
+    """Return a task that exports each row as one line of JSON. A NULL is omitted, so that it differs from a JSON null."""
+    members = (
+        f"{quote_literal(json.dumps(name) + ': ')} || to_json(exported.{quote_identifier(name)})"
+        for name in task.columns
+    )
+    # A json value keeps its line breaks, which can only be white space.
+    line = f"translate('{{' || concat_ws(', ', {', '.join(members)}) || '}}', E'\\r\\n', '  ')"
+    return replace(task, query=f"SELECT {line} FROM ({task.query}) exported")
 
 
 def _build_where_clause(conditions: Sequence[str]) -> str:
@@ -156,14 +159,12 @@ def _build_stream_summary_query(layout: StoreLayout, selection: EventFilter, wit
     )
 
 
-def _build_stream_queries(
-    layout: StoreLayout, selection: EventFilter, within: Sequence[str], as_json: bool
-) -> tuple[str, str]:
+def _build_stream_queries(layout: StoreLayout, selection: EventFilter, within: Sequence[str]) -> tuple[str, str]:
     """Build the queries for streams and partial streams. The second is empty if the selection cannot split a stream."""
     table = layout.qualified_streams
     if selection.has_complete_streams:
         where = ranges.build_filter_conditions(EventFilter(tenants=selection.tenants), "s")
-        listed = _build_select_list(layout.streams, "s", as_json)
+        listed = layout.streams.format_columns("s.")
         return f"SELECT {listed} FROM {table} s{_build_where_clause(where)}", ""
     same = " AND ".join(
         f"s.{name} IS NOT DISTINCT FROM c.{name}" if name == "is_archived" else f"s.{name} = c.{name}"
@@ -175,31 +176,26 @@ def _build_stream_queries(
         "timestamp": 'CASE WHEN s.version > c.last_version THEN c.last_time ELSE s."timestamp" END',
     }
     values = {name: overrides.get(name, f"s.{quote_identifier(name)}") for name in layout.streams.names}
-    if as_json:
-        listed = (
-            "json_build_object(" + ", ".join(f"{quote_literal(name)}, {value}" for name, value in values.items()) + ")"
-        )
-    else:
-        listed = ", ".join(f"{value} AS {quote_identifier(name)}" for name, value in values.items())
+    listed = ", ".join(f"{value} AS {quote_identifier(name)}" for name, value in values.items())
     picked = f"WITH c AS ({_build_stream_summary_query(layout, selection, within)})"
     inside = layout.build_stream_join("c", "x")
     before = f"(SELECT count(*) FROM {layout.qualified_events} x WHERE {inside} AND x.version <= c.last_version)"
     keys = ", ".join(f"c.{name}" for name in layout.stream_key_columns)
     # Versions start at 1, so no earlier events are missing if the event count equals the last version. Skip the subquery in that case.
     return (
-        f"{picked} SELECT {listed} FROM {table} s JOIN c ON {same}{_build_empty_streams_union(layout, selection, as_json)}",
+        f"{picked} SELECT {listed} FROM {table} s JOIN c ON {same}{_build_empty_streams_union(layout, selection)}",
         f"{picked} SELECT {keys}, c.first_version, c.last_version, c.events FROM c WHERE c.events < c.last_version AND {before} > c.events",
     )
 
 
-def _build_empty_streams_union(layout: StoreLayout, selection: EventFilter, as_json: bool) -> str:
+def _build_empty_streams_union(layout: StoreLayout, selection: EventFilter) -> str:
     """Build a UNION clause that adds empty streams by creation time, or an empty string if the filters do not apply to them."""
     if selection.types or selection.archived == "only":
         return ""
     made = [text.replace('"timestamp"', "created") for text in ranges.build_filter_conditions(selection, "s")]
     inside = _build_stream_match(layout, "x.stream_id", "s.id")
     none = f"NOT EXISTS (SELECT 1 FROM {layout.qualified_events} x WHERE {inside})"
-    listed = _build_select_list(layout.streams, "s", as_json)
+    listed = layout.streams.format_columns("s.")
     where = " AND ".join(["coalesce(s.version, 0) = 0", none, *made])
     return f" UNION ALL SELECT {listed} FROM {layout.qualified_streams} s WHERE {where}"
 

@@ -296,7 +296,20 @@ def test_unknown_columns_are_copied_or_rejected(server, store):
     assert server.tables("target") == server.tables("source")
 
 
-def test_json_lines_archive_cannot_be_imported(server, store):
+@pytest.mark.parametrize("shape", ["tagged", "archived", "tenants", "source"])
+def test_json_lines_round_trip(server, store, shape):
+    server.make("source", f"{NEW}/{shape}")
+    server.make("target", f"{NEW}/{shape}", rows=False)
+    awkward = json.dumps({"text": 'a\nb\\ "c" \u0001', "nothing": None})
+    for number, value in enumerate(("null", '"text"', awkward, '{"exact": 0.10000000000000000000010}'), 1):
+        server.query("source", f"UPDATE events.mt_events SET data = $json${value}$json$ WHERE seq_id = {number}")
+    store.export("source", format="jsonl")
+    store.load("target")
+    assert server.tables("target") == server.tables("source")
+    assert not store.load("target").changed
+
+
+def test_json_lines_of_time_ranges_are_readable_and_imported_in_order(server, store):
     server.make("source", f"{NEW}/tagged")
     server.make("target", f"{NEW}/tagged", rows=False)
     made = store.export("source", format="jsonl")
@@ -310,8 +323,14 @@ def test_json_lines_archive_cannot_be_imported(server, store):
     assert [line["data"] for line in lines] == [
         row[0] for row in server.query("source", "SELECT data FROM events.mt_events ORDER BY seq_id")
     ]
-    with pytest.raises(OperationError, match="is in jsonl format, which is intended for inspection"):
-        store.load("target")
+    moment = find_middle_time(server, "source")
+    store.export("source", "first", format="jsonl", until=moment)
+    store.export("source", "second", format="jsonl", since=moment)
+    with pytest.raises(OperationError, match="is missing the first events of"):
+        store.load("target", "second")
+    store.load("target", "first")
+    store.load("target", "second")
+    assert store.events("target") == store.events("source")
 
 
 def test_single_tenant_round_trips(server, store):

@@ -114,9 +114,9 @@ def test_unsupported_manifest_is_rejected(change, words):
         read_archive(edit_manifest(change))
 
 
-def test_json_lines_and_archives_of_another_kind_are_not_imported():
+def test_incomplete_json_lines_and_archives_of_another_kind_are_not_imported():
     archives.require_importable_archive(ARCHIVE, "marten")
-    with pytest.raises(OperationError, match="orders is in jsonl format, which is intended for inspection"):
+    with pytest.raises(OperationError, match="orders is a JSON Lines export of release"):
         archives.require_importable_archive(dataclasses.replace(ARCHIVE, encoding="jsonl"), "marten")
     with pytest.raises(
         OperationError, match=r"contains marten events, not akka events\. Import it with events_import\.yml"

@@ -44,9 +44,9 @@ SHAPE = StoreLayout(
 )
 
 
-def plan_tasks(chosen, *, documents=True, lines=False):
+def plan_tasks(chosen, *, documents=True):
     planned = [SequenceRange(number, 1, 9) for number in range(len(marten.select_partitions(SHAPE, chosen)))]
-    return marten.plan_export_tasks(SHAPE, chosen, planned, documents=documents, extra_tables=[], as_json=lines)
+    return marten.plan_export_tasks(SHAPE, chosen, planned, documents=documents, extra_tables=[])
 
 
 def test_only_a_full_export_includes_documents():
@@ -71,7 +71,6 @@ def test_only_a_full_export_includes_documents():
         "side",
         "side",
     ]
-    assert [task.role for task in plan_tasks(EventFilter(), lines=True)] == ["events", "events", "streams"]
 
 
 def test_every_query_names_its_columns_and_its_table():
@@ -140,12 +139,12 @@ def test_time_range_is_read_by_sequence_number():
     """Times have no index in Marten's store, numbers do: what goes with the events of a range is looked for among theirs."""
     chosen = ranges.parse_event_filter(since="2026-01-01T00:00:00Z")
     planned = [SequenceRange(0, 5, 9), SequenceRange(1, 3, 7)]
-    found = marten.plan_export_tasks(SHAPE, chosen, planned, documents=False, extra_tables=[], as_json=False)
+    found = marten.plan_export_tasks(SHAPE, chosen, planned, documents=False, extra_tables=[])
     for role in ("streams", "cuts"):
         assert "e.seq_id BETWEEN 3 AND 9" in next(task.query for task in found if task.role == role)
     (tags,) = (task.query for task in found if task.table == "mt_event_tag_sku")
     assert "e.seq_id BETWEEN 3 AND 9" in tags
-    nothing = marten.plan_export_tasks(SHAPE, chosen, [], documents=False, extra_tables=[], as_json=False)
+    nothing = marten.plan_export_tasks(SHAPE, chosen, [], documents=False, extra_tables=[])
     assert "WHERE false AND" in next(task.query for task in nothing if task.role == "streams")
 
 
