@@ -34,7 +34,7 @@ argument_specs:
         description: Known risks to accept, identified by the keywords shown in the error message.
         type: list
         elements: str
-        choices: [partitions, rehearsal, schema, slots, unlogged, writes]
+        choices: [locks, partitions, rehearsal, schema, slots, unlogged, writes]
         default: []
       upgrade_reverse:
         description: >-

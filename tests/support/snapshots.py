@@ -40,6 +40,8 @@ MAX_AGE = 2 * 3600
 # The variables that select a kind of lab (docs/lab.md). A test's snapshot sets them, never the caller's shell.
 DEFAULTS = {
     "HOLDFAST_SUITE": "trixie",
+    "HOLDFAST_PACKAGE_SOURCE": "",
+    "HOLDFAST_POSTGRESQL": "",
     "HOLDFAST_LAB_CONNECTION": "docker",
     "HOLDFAST_HOSTS": "",
     "HOLDFAST_MONITORING": "",

@@ -146,10 +146,8 @@ def test_only_the_patroni_managed_server_runs(lab: Lab, node: str) -> None:
     assert host.check_output("pg_lsclusters --no-header") == ""
     servers = host.check_output("ps -C postgres -o args= | grep -- ' -D '").splitlines()
     assert len(servers) == 1
-    assert (
-        f"-D /var/lib/postgresql/{lab.sql('SHOW server_version', host=node).partition('.')[0]}/{lab.cluster} "
-        in servers[0]
-    )
+    major = int(lab.sql("SHOW server_version_num", host=node)) // 10000
+    assert f"-D /var/lib/postgresql/{major}/{lab.cluster} " in servers[0]
 
 
 def test_database_belongs_to_its_owner(lab: Lab) -> None:

@@ -15,10 +15,10 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from ..errors import OperationError
+from .major_versions import Behavior
 from .sql import KEEPALIVES, build_conninfo, build_session_options
 
 SOCKET_DIR = "/var/run/postgresql"
-_TRANSACTION_TIMEOUT_SINCE = 170000
 _COPY_BLOCK_BYTES = 1 << 18
 # libpq's environment variables, by connection parameter.
 _VARIABLES = {
@@ -234,7 +234,7 @@ class SqlClient:
             handle.prepare_threshold = None
         connection = Connection(handle, f"{self.host}:{self.port}/{database}", self.timeout)
         is_overridden = self.settings is not None and "transaction_timeout" not in settings
-        if is_overridden and handle.info.server_version >= _TRANSACTION_TIMEOUT_SINCE:
+        if is_overridden and Behavior.TRANSACTION_TIMEOUT.applies_to(handle.info.server_version // 10000):
             # Unlike a query, SET does not load TimescaleDB, which would prevent its update.
             connection.execute("SET transaction_timeout = 0")
         return connection

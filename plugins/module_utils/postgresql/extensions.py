@@ -41,6 +41,7 @@ CATALOG: Mapping[str, Extension] = {
     **dict.fromkeys(_CONTRIB.split(), Extension()),
     **dict.fromkeys(("adminpack", "old_snapshot"), Extension(majors=range(17))),
     "pg_logicalinspect": Extension(majors=range(18, 100)),
+    "pg_stash_advice": Extension(majors=range(19, 100)),
     # Utility statements would be stored with their literals, including passwords.
     "pg_stat_statements": Extension([], "pg_stat_statements", {"pg_stat_statements.track_utility": "off"}),
     "vector": Extension(["postgresql-VERSION-pgvector"]),

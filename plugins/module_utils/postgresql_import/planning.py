@@ -15,13 +15,13 @@ from typing import Any
 from ..errors import OperationError
 from ..formatting import format_count, format_duration, format_size, list_unaccepted_obstacles
 from ..postgresql.admin_session import IMPORT_NAME
+from ..postgresql.major_versions import Behavior
 from ..postgresql_upgrade.logical import prerequisites as restrictions
 from ..postgresql_upgrade.logical.prerequisites import join_truncated
 from .queries import REVERSE_GROUP
 from .roles import RoleMapping
 
 OLDEST_VERSION = 13
-FIRST_VERSION_WITH_SUBSCRIBER_ROLE = 16
 # One applies the changes, and one copies a table.
 CONNECTIONS = 2
 # Their data is in tables of their own, or they would start jobs on both sides.
@@ -234,7 +234,7 @@ def find_reverse_obstacles(source: Mapping[str, Any], target: Mapping[str, Any],
     if not source["may_subscribe"]:
         remedy = (
             "Grant it pg_create_subscription"
-            if source["version"] >= FIRST_VERSION_WITH_SUBSCRIBER_ROLE
+            if Behavior.SUBSCRIBER_ROLE.applies_to(source["version"])
             else "Use a superuser"
         )
         yield "", f"{source['account']} cannot subscribe to this cluster. {remedy}, or unset import_reverse"

@@ -13,6 +13,7 @@ from typing import Any
 from ..errors import OperationError
 from ..host.files.privileges import run_as_directory_owner
 from ..host.progress.stall import StalledError
+from ..postgresql.major_versions import get_default_lock_units
 from ..postgresql.settings import parse_library_names
 from ..postgresql.sql import build_session_options
 from . import prerequisites, queries
@@ -96,6 +97,8 @@ class TrialCluster:
         found = {name.removesuffix(".so") for name in os.listdir(self.libraries)}
         wanted = parse_library_names(self.old_facts["carried"]["shared_preload_libraries"])
         self.carried = {**self.old_facts["carried"], "shared_preload_libraries": ",".join(sorted(wanted & found))}
+        locks = max(int(self.carried["max_locks_per_transaction"]), get_default_lock_units(new.version))
+        self.carried["max_locks_per_transaction"] = str(locks)
         initialize_cluster(old.read_control_data(), self.server, {})
         with self.run_server():
             self.new_facts = {"settings": frozenset(self.server.query(queries.SETTINGS)), "libraries": found}

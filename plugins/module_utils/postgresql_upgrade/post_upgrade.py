@@ -9,14 +9,10 @@ from typing import Any
 
 from ..errors import OperationError
 from ..postgresql import unprivileged
+from ..postgresql.major_versions import Behavior
 from ..postgresql.sql import quote_identifier
 from . import queries
 from .server import PostgresServer
-
-# First version in which pg_upgrade preserves column statistics.
-FIRST_VERSION_KEEPING_STATISTICS = 18
-# First version in which maintenance commands ignore the search_path of the session.
-FIRST_VERSION_RESTRICTING_SEARCH_PATH = 17
 
 
 def rebuild_collated_indexes(server: PostgresServer, indexes: Sequence[Mapping[str, Any]], jobs: int) -> None:
@@ -42,7 +38,7 @@ def collect_minimal_statistics(server: PostgresServer, jobs: int, seconds: float
 
     Clients are still locked out, so errors are left for collect_statistics() to report.
     """
-    if server.version >= FIRST_VERSION_KEEPING_STATISTICS or not seconds:
+    if Behavior.UPGRADE_KEEPS_STATISTICS.applies_to(server.version) or not seconds:
         return True
     try:
         _run_vacuumdb(server, jobs, "--analyze-only", seconds=seconds, default_statistics_target="1")
@@ -53,11 +49,13 @@ def collect_minimal_statistics(server: PostgresServer, jobs: int, seconds: float
 
 def collect_statistics(server: PostgresServer, jobs: int, *, preserved: bool = True) -> None:
     """Collect the statistics pg_upgrade does not preserve, or all statistics if preserved is false. Raises OperationError."""
-    missing = ["--missing-stats-only"] if preserved and server.version >= FIRST_VERSION_KEEPING_STATISTICS else []
+    missing = (
+        ["--missing-stats-only"] if preserved and Behavior.UPGRADE_KEEPS_STATISTICS.applies_to(server.version) else []
+    )
     try:
         _run_vacuumdb(server, jobs, "--analyze-only", *missing)
     except OperationError:
-        if server.version >= FIRST_VERSION_RESTRICTING_SEARCH_PATH:
+        if Behavior.MAINTENANCE_RESTRICTS_SEARCH_PATH.applies_to(server.version):
             raise
         # vacuumdb always clears the search_path, which an index expression may need. Any other error occurs again.
         for database in server.query(queries.DATABASES):

@@ -8,12 +8,11 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from ..postgresql.major_versions import Behavior, get_default_lock_units
 from ..postgresql.settings import parse_library_names
 
 # Keywords for the problems an operator can accept. Each message includes its keyword.
-ACCEPTABLE = ("partitions", "schema", "slots")
-# First version from which pg_upgrade migrates logical slots.
-FIRST_VERSION_MIGRATING_SLOTS = 17
+ACCEPTABLE = ("locks", "partitions", "schema", "slots")
 # Space for pg_upgrade's working files and two copies of each database's catalogs.
 BASE_BYTES = 1 << 30
 BYTES_PER_DATABASE = 64 << 20
@@ -62,6 +61,13 @@ def find_common_blockers(
             f"the cluster uses tablespaces {', '.join(old['tablespaces'])}. Move their tables to pg_default and drop the tablespaces",
         )
     yield from _find_database_blockers(old["databases"])
+    locks, default = int(old["carried"]["max_locks_per_transaction"]), get_default_lock_units(old["version"])
+    if locks != default != get_default_lock_units(version):
+        yield (
+            "locks",
+            f"max_locks_per_transaction={locks} yields about 40% fewer locks in PostgreSQL {version}. Double it in patroni_parameters, "
+            "run site.yml and update.yml, and confirm that (set upgrade_accept: locks)",
+        )
     gone = sorted(set(old["set"]) - set(new["settings"]))
     if gone:
         yield (
@@ -93,7 +99,7 @@ def _find_database_blockers(databases: Sequence[Mapping[str, Any]]) -> Iterator[
 def find_slot_blockers(slots: Sequence[Mapping[str, Any]], version: int) -> Iterator[tuple[str, str]]:
     """Yield the logical slots that block an in-place upgrade from this major version."""
     names = [slot["name"] for slot in slots]
-    if names and version < FIRST_VERSION_MIGRATING_SLOTS:
+    if names and not Behavior.UPGRADE_KEEPS_SLOTS.applies_to(version):
         yield (
             "slots",
             f"the logical replication slots {', '.join(names)} cannot be migrated from PostgreSQL {version}. Resynchronize their consumers "

@@ -16,6 +16,7 @@ from ..host.polling import wait_until
 from ..host.progress.command import run_program
 from ..host.progress.stall import UNLIMITED_PG_CTL_WAIT
 from ..postgresql.client import SqlClient
+from ..postgresql.major_versions import Behavior
 
 POLL_SECONDS = 0.1
 # Port for isolated temporary servers.
@@ -176,7 +177,7 @@ def initialize_cluster(old: Mapping[str, str], new: PostgresServer, base: Mappin
         "--auth-host=reject",
         f"--wal-segsize={int(old['Bytes per WAL segment']) >> 20}",
         # PostgreSQL 18 enables checksums by default.
-        sums or ("--no-data-checksums" if new.version >= 18 else ""),
+        sums or ("--no-data-checksums" if Behavior.CHECKSUMS_BY_DEFAULT.applies_to(new.version) else ""),
     ]
     new.run_as_server_user("initdb", f"--pgdata={new.data_dir}", "--no-sync", *filter(None, options), *others)
     with (

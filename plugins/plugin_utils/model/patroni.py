@@ -10,6 +10,7 @@ from ...module_utils.errors import OperationError
 from ...module_utils.host.apt.versions import is_version_at_least
 from ...module_utils.patroni.cluster import REPORTING_TAGS
 from ...module_utils.postgresql import session_defaults
+from ...module_utils.postgresql.major_versions import Behavior, get_default_lock_units
 from ...module_utils.postgresql.settings import parse_shared_buffers
 from ...module_utils.postgresql.sql import build_session_options
 from ...module_utils.reserved_users import LIMITED
@@ -250,8 +251,12 @@ def _build_cluster_parameters(host: ClusterHost, workers: int = 0, without: Coll
         "idle_in_transaction_session_timeout": settings.patroni_idle_in_transaction_timeout,
         "authentication_timeout": settings.patroni_authentication_timeout,
     }
-    if host.facts and int(host.platform.postgresql) >= 16:
+    if host.facts and Behavior.RESERVED_CONNECTIONS.applies_to(host.platform.postgresql):
         parameters["reserved_connections"] = settings.patroni_reserved_connections
+    if host.facts and Behavior.SMALLER_LOCK_UNITS.applies_to(host.platform.postgresql):
+        parameters["max_locks_per_transaction"] = get_default_lock_units(host.platform.postgresql)
+    if host.facts and Behavior.SEPARATE_AUTOANALYZE_LOG.applies_to(host.platform.postgresql):
+        parameters["log_autoanalyze_min_duration"] = parameters["log_autovacuum_min_duration"]
     if list_logical_slots(host):
         parameters["wal_level"] = "logical"
     if host.is_archiving_wal:
@@ -527,7 +532,7 @@ def _build_roles_and_databases(cluster: Cluster, host: ClusterHost) -> Section:
     passwords = {name: secrets.build_password_ref(SYSTEM_USERS[name][0]) for name in system} | build_user_password_refs(
         host
     )
-    reserved = include_if(int(platform.postgresql) >= 16, "pg_use_reserved_connections")
+    reserved = include_if(Behavior.RESERVED_CONNECTIONS.applies_to(platform.postgresql), "pg_use_reserved_connections")
     # Replication checks log in as rewinder, because the superuser cannot connect remotely.
     memberships = {
         "rewinder": ["pg_monitor", *reserved],
@@ -599,7 +604,7 @@ def _build_roles_and_databases(cluster: Cluster, host: ClusterHost) -> Section:
 
 def _build_role_settings(cluster: Cluster, host: ClusterHost) -> list[Section]:
     timeouts = ["idle_in_transaction_session_timeout"]
-    timeouts += include_if(int(host.platform.postgresql) >= 17, "transaction_timeout")
+    timeouts += include_if(Behavior.TRANSACTION_TIMEOUT.applies_to(host.platform.postgresql), "transaction_timeout")
     unlimited: Section = {"idle_in_transaction_session_timeout": 0, "temp_file_limit": -1}
     # The superuser sets passwords, which must not be logged when the commit is slow. Dumps are always slow.
     unlimited["log_min_duration_statement"] = -1

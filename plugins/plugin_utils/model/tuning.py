@@ -111,11 +111,9 @@ def compute_parameters(machine: HostResources, workload: str) -> dict[str, Tuned
         "autovacuum_work_mem": _clamp_size_parameter(
             32, memory // 16 // vacuums, 1024, f"1/16 of the memory, divided among {vacuums} workers"
         ),
-        **(
-            {"jit": TunedParameter("off", "compiling a short query takes longer than running it")}
-            if workload == "oltp"
-            else {}
-        ),
+        "jit": TunedParameter("off", "compiling a short query takes longer than running it")
+        if workload == "oltp"
+        else TunedParameter("on", "long queries gain from compilation, which PostgreSQL 19 turns off by default"),
         **(
             {"default_statistics_target": TunedParameter(500, "large joins need more accurate row estimates")}
             if workload == "olap"

@@ -32,16 +32,19 @@ OLD: dict[str, Any] = {
     "slots": [],
     "tablespaces": [],
     "set": ["work_mem"],
-    "carried": {"shared_preload_libraries": "pg_stat_statements, '$libdir/auto_explain'"},
+    "carried": {
+        "shared_preload_libraries": "pg_stat_statements, '$libdir/auto_explain'",
+        "max_locks_per_transaction": "64",
+    },
 }
 NEW = {"settings": {"work_mem"}, "libraries": {"pg_stat_statements", "auto_explain"}}
 SLOT = {"name": "feed", "active": True, "lost": False}
 
 
-def find_problems(**changes: Any) -> list[tuple[str, str]]:
+def find_problems(target: int = 18, **changes: Any) -> list[tuple[str, str]]:
     """Return what prevents the upgrade of a server that differs from a good one."""
     old = {**OLD, **changes}
-    common = prerequisites.find_common_blockers(old, NEW, 18, "/usr/lib/postgresql/18/lib")
+    common = prerequisites.find_common_blockers(old, NEW, target, "/usr/lib/postgresql/18/lib")
     return [*common, *prerequisites.find_slot_blockers(old["slots"], int(old["version"]))]
 
 
@@ -62,7 +65,7 @@ def test_a_good_server_has_no_problems() -> None:
         ({"slots": [{**SLOT, "active": False}]}, "", "are inactive"),
         ({"set": ["old_snapshot_threshold"]}, "", "does not support the settings old_snapshot_threshold"),
         (
-            {"carried": {"shared_preload_libraries": "old_snapshot"}},
+            {"carried": OLD["carried"] | {"shared_preload_libraries": "old_snapshot"}},
             "",
             "includes old_snapshot, which cannot be found in /usr/lib",
         ),
@@ -78,10 +81,17 @@ def test_all_problems_are_reported_at_once() -> None:
     assert len(find_problems(prepared=["x"], tablespaces=["y"], slots=[{**SLOT, "active": False}])) == 3
 
 
+@pytest.mark.parametrize(("target", "locks", "words"), [(18, "256", []), (19, "64", []), (19, "256", ["locks"])])
+def test_changed_lock_limit_must_be_confirmed_for_19(target: int, locks: str, words: list[str]) -> None:
+    found = find_problems(target, carried=OLD["carried"] | {"max_locks_per_transaction": locks})
+    assert [word for word, _text in found] == words
+
+
 def test_accept_keywords_are_documented() -> None:
     index = prerequisites.CollationChange("d", "partitions", "public.t", 0)
     reported = [*find_problems(**{"version": 16, "slots": [SLOT]}), *prerequisites.find_partition_blockers([index])]
     reported += prerequisites.find_schema_blockers("ERROR:  type x does not exist", 18)
+    reported += find_problems(19, carried=OLD["carried"] | {"max_locks_per_transaction": "256"})
     assert {word for word, _text in reported} == set(prerequisites.ACCEPTABLE)
 
 

@@ -13,6 +13,7 @@ from ...host.progress.command import run_program
 from ...patroni.cluster import PatroniMember
 from ...postgresql.admin_session import IMPORT_NAME
 from ...postgresql.client import SqlClient, build_tls_parameters
+from ...postgresql.major_versions import Behavior
 from ...postgresql.sql import TABLE_NAME, quote_literal
 from ..scheduling import context as contexts
 from ..scheduling.context import BackupContext, JobResult
@@ -26,7 +27,6 @@ DUMP = "dump"
 GLOBALS = "globals.sql"
 SECTION_OPTIONS: dict[str, list[str]] = {"full": [], "schema": ["--schema-only"], "data": ["--data-only"]}
 QUERY_SECONDS = 60
-_ZSTD_SINCE = 16
 # Minimum free space for a first dump. Later dumps are estimated from the size of the previous one.
 _MIN_FREE_BYTES = 64 << 20
 _POSITION = """
@@ -115,7 +115,7 @@ def _create_dump(context: BackupContext, member: PatroniMember, section: str, na
         if section == "globals":
             _dump_globals(context, client, directory)
         else:
-            compress = "--compress=zstd:3" if int(version) // 10000 >= _ZSTD_SINCE else "--compress=3"
+            compress = "--compress=zstd:3" if Behavior.ZSTD_DUMPS.applies_to(int(version) // 10000) else "--compress=3"
             options = [*SECTION_OPTIONS[section], f"--jobs={parallel}", compress]
             dump_database(context, client, name, f"{directory}/{DUMP}", options)
             read_dump_listing(context, f"{directory}/{DUMP}")

@@ -6,6 +6,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
 
+from ...errors import OperationError
 from .. import prerequisites
 from .. import queries as common_queries
 from ..planning import TrialCluster
@@ -80,7 +81,12 @@ def plan_upgrade(old: PostgresServer, new: PostgresServer, accepted: Collection[
 
 def _check_schema_compatibility(trial: TrialCluster, databases: Collection[str]) -> Iterator[tuple[str, str]]:
     """Yield problems for incompatible schemas and for partitions affected by collation changes."""
-    copy_roles(trial.old, trial.server)
+    try:
+        copy_roles(trial.old, trial.server)
+    except OperationError as error:
+        # As a problem, it is reported together with the reasons against an in-place upgrade.
+        yield "", f"{error.problem}. Alter the affected roles"
+        return
     for database in databases:
         errors = SchemaDump(trial.old, trial.server, database, trial.work).find_restore_errors()
         if errors:

@@ -78,11 +78,13 @@ POPULATED_TABLES = f"""
 SELECT coalesce(json_agg(format('%I.%I', n.nspname, c.relname)), '[]')
 FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.relkind = 'r' AND {_OWN} AND pg_relation_size(c.oid) > 0"""
 
+# For a row `t` of pg_stat_subscription_stats. PostgreSQL 19 has renamed the column.
+SYNC_ERRORS = "coalesce(to_jsonb(t) ->> 'sync_table_error_count', to_jsonb(t) ->> 'sync_error_count')::bigint"
 # Initial sync progress for a database: remaining tables and error count.
-SYNC_PROGRESS = """
+SYNC_PROGRESS = f"""
 SELECT json_build_object(
   'left', (SELECT count(*) FROM pg_subscription_rel WHERE srsubstate <> 'r'),
-  'failures', (SELECT coalesce(sum(t.apply_error_count + t.sync_error_count), 0) FROM pg_stat_subscription_stats t
+  'failures', (SELECT coalesce(sum(t.apply_error_count + {SYNC_ERRORS}), 0) FROM pg_stat_subscription_stats t
                JOIN pg_subscription s ON s.oid = t.subid JOIN pg_database d ON d.oid = subdbid AND datname = current_database()))"""
 
 SUBSCRIBED = f"""

@@ -10,8 +10,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-# First version with a separate limit for replication origins.
-FIRST_VERSION_LIMITING_ORIGINS = 18
+from ...postgresql.major_versions import Behavior
+
 # TLS and index build settings inherited from the member configuration.
 _MEMBER_SETTINGS = ("ssl", "ssl_ca_file", "ssl_cert_file", "ssl_key_file", "maintenance_work_mem")
 _PROVIDERS = {"b": "builtin", "c": "libc", "i": "icu"}
@@ -34,7 +34,7 @@ def build_server_settings(plan: Mapping[str, Any], member: Mapping[str, Any], ve
     parameters = member["postgresql"].get("parameters", {})
     # Exceeding Patroni's value would leave members pending a restart. The extra worker is the launcher.
     workers = max(int(carried["max_worker_processes"]), wanted + 1)
-    origins = {"max_active_replication_origins": str(wanted)} if version >= FIRST_VERSION_LIMITING_ORIGINS else {}
+    origins = {"max_active_replication_origins": str(wanted)} if Behavior.LIMITED_ORIGINS.applies_to(version) else {}
     return {
         **carried,
         **{name: str(parameters[name]) for name in _MEMBER_SETTINGS if name in parameters},

@@ -19,6 +19,7 @@ from ...host.polling import Deadline, ProgressDeadline
 from ...host.progress.estimate import BYTES
 from ...host.progress.progress_file import ProgressFile
 from ...postgresql.client import Connection, SqlError
+from ...postgresql.major_versions import Behavior
 from ...postgresql.sql import quote_literal
 from . import queries
 from .queries import build_checksum_query
@@ -28,8 +29,6 @@ from .row_comparison import Table
 # 64 MiB. A larger table is locked at once, because reading it twice would cost more than the lock.
 CHUNK_PAGES = 8192
 PAGE_BYTES = 8192
-# An earlier version would scan the whole table for each range of pages.
-_RANGE_SCANS_SINCE = 14
 # The settings that affect how values are printed, in addition to the session's.
 _BEGIN = """BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY;
 SET LOCAL datestyle = 'ISO,YMD'; SET LOCAL timezone = 'UTC'; SET LOCAL lc_monetary = 'C'"""
@@ -68,7 +67,8 @@ class TableComparison:
         self._source, self._target, self._subscription, self._timeout = source, target, subscription, timeout
         self._remedy = remedy
         self._has_range_scans = {
-            side: side.fetch_int("SHOW server_version_num") // 10000 >= _RANGE_SCANS_SINCE for side in (source, target)
+            side: Behavior.TID_RANGE_SCANS.applies_to(side.fetch_int("SHOW server_version_num") // 10000)
+            for side in (source, target)
         }
 
     def catch_up(self, seconds: float = 0) -> None:
