@@ -5,7 +5,7 @@ argument_specs:
     short_description: Generate Kubernetes manifests for the cluster
     description:
       - Generates manifests for a CloudNativePG cluster and a Valkey StatefulSet from the inventory, without contacting the hosts or Kubernetes.
-      - The manifests are validated against the Kubernetes and CloudNativePG 1.30 schemas, but have not yet been tested on a live cluster.
+      - The manifests are accepted by a real API server with the CloudNativePG 1.30 definitions, but have not been tested with the operator.
     options:
       kubernetes_dir:
         description: Output directory for the manifests, including Secrets. Defaults to C(kubernetes) in C(cluster_secrets_dir).
@@ -58,9 +58,21 @@ argument_specs:
         type: str
         default: "2"
       kubernetes_valkey_storage:
-        description: Volume size for each Valkey pod.
+        description: Volume size for each Valkey pod. It can grow later if the storage class allows that.
         type: str
         default: 10Gi
+      kubernetes_valkey_backup_schedule:
+        description: Schedule of the Valkey backups, as a five-field cron expression. An empty string disables them.
+        type: str
+        default: 0 3 * * *
+      kubernetes_valkey_backup_count:
+        description: Number of Valkey backups to keep.
+        type: int
+        default: 7
+      kubernetes_valkey_backup_storage:
+        description: Volume size for the Valkey backups.
+        type: str
+        default: 50Gi
       kubernetes_valkey_memory:
         description: Memory for each Valkey pod. Up to 60% is used for data.
         type: str

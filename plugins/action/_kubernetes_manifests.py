@@ -75,7 +75,8 @@ class DeploymentBuilder:
     def __init__(self, loader, task_vars, release):
         # The OS release is the only host fact that affects the manifests.
         self._cluster = load_cluster(loader, task_vars, HostFacts(release))
-        self._secrets = resolver.SecretResolver(loader, task_vars)
+        # The inventory may never be deployed to hosts. If it has been, the store itself rejects a new secret.
+        self._secrets = resolver.SecretResolver(loader, {**task_vars, resolver.MAY_CREATE: True})
         self.first_host = self._cluster.hosts[self._cluster.list_host_names("all")[0]]
         self.secrets_dir = self.first_host.settings.cluster_secrets_dir
 
@@ -122,7 +123,7 @@ class DeploymentBuilder:
             {
                 **user,
                 "password": user.get("password")
-                or resolver.read_or_create_secret(self.secrets_dir, prefix + user["name"]),
+                or self._secrets.resolve_refs(secrets.build_generated_secret_ref(prefix + user["name"])),
             }
             for user in users
         ]

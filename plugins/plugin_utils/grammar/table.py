@@ -108,6 +108,10 @@ OPTIONS: dict[str, Syntax] = {
     "kubernetes_domain": g.HOST,
     "kubernetes_namespace": g.WORD,
     "kubernetes_storage_class": g.WORD,
+    "kubernetes_valkey_backup_schedule": allow_empty(
+        Grammar("a cron expression with five fields, or a descriptor such as @daily", r"\S+( +\S+){4}|@.+")
+    ),
+    "kubernetes_valkey_backup_storage": g.QUANTITY,
     "restore_label": g.WORD,
     "restore_repository_paths": FreeFormMapping(g.STORAGE, allow_empty(g.LINE)),
     "restore_repository_time": g.LINE,

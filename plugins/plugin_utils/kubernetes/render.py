@@ -10,7 +10,7 @@ from . import postgresql, valkey
 from .deployment import LABEL, KubernetesTarget, Manifest, build_manifest, build_secret
 
 # Possible output files. Secrets must be applied before the engines.
-FILES = ("namespace.yml", "secrets.yml", "postgresql.yml", "valkey.yml")
+FILES = ("namespace.yml", "secrets.yml", "postgresql.yml", "valkey-volumes.yml", "valkey.yml")
 SECRETS = "secrets.yml"
 
 
@@ -28,7 +28,11 @@ def render_manifest_files(
             )
     if deployment.postgresql is None and deployment.valkey is None:
         raise OperationError("The postgresql and valkey groups are both empty, so there is nothing to render.")
-    parts = {"postgresql.yml": postgresql.build_manifests(deployment), "valkey.yml": valkey.build_manifests(deployment)}
+    cache = valkey.build_manifests(deployment)
+    # The volumes have their own file, so that deleting the other resources keeps the data.
+    claims = [item for item in cache if item["kind"] == "PersistentVolumeClaim"]
+    parts = {"postgresql.yml": postgresql.build_manifests(deployment), "valkey-volumes.yml": claims}
+    parts["valkey.yml"] = [item for item in cache if item not in claims]
     namespace = build_manifest("v1", "Namespace", deployment, deployment.namespace)
     del namespace["metadata"]["namespace"]
     secrets = [item for part in parts.values() for item in part if item["kind"] == "Secret"]

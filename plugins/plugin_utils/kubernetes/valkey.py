@@ -9,6 +9,7 @@ from typing import Any
 
 from ...module_utils.errors import OperationError
 from ...module_utils.valkey.host.config import render_setting
+from ..model.cluster import include_if
 from ..model.valkey import SLOT_IMPORT_RULES
 from .deployment import KubernetesTarget, Manifest, ValkeySpec, build_manifest, build_secret, parse_mebibytes
 
@@ -17,7 +18,9 @@ BUS = 16379
 # The UID used by the valkey/valkey image.
 USER = 999
 CONFIG, TLS, DATA = "/etc/valkey", "/etc/valkey-tls", "/data"
-JOBS = "/etc/holdfast"
+JOBS, BACKUPS = "/etc/holdfast", "/backups"
+# A StatefulSet's claim template cannot be changed, so it keeps the default of release 0.3. The claims themselves have the real size.
+TEMPLATE_STORAGE = "10Gi"
 
 
 def build_manifests(deployment: KubernetesTarget) -> list[Manifest]:
@@ -36,26 +39,61 @@ def build_manifests(deployment: KubernetesTarget) -> list[Manifest]:
         "admin-password": valkey.admin_password,
     }
     budget = {"maxUnavailable": 1, "selector": {"matchLabels": labels}}
-    digest = hashlib.sha256(json.dumps(files, sort_keys=True).encode()).hexdigest()
+    digest = _compute_digest(files)
+    playbooks, form = render_job_playbooks(deployment, valkey), _build_job_spec(deployment, "form.yml")
+    # The name of a CronJob has at most 52 characters, which `-backup` could exceed.
+    backup = build_manifest("batch/v1", "CronJob", deployment, f"{name}-save", spec=_build_backup_cron_job(deployment))
+    # A Job cannot be changed either, so each version gets its own name. Once it has been deleted, the next apply runs it again.
+    version = _compute_digest([form, playbooks["form.yml"]])[:8]
     return [
         build_secret(deployment, name, files),
+        *_build_volume_claims(deployment, valkey),
         build_manifest("v1", "Service", deployment, name, spec=headless),
         build_manifest("v1", "Service", deployment, f"{name}-clients", spec={"selector": labels, "ports": ports[:1]}),
         build_manifest("policy/v1", "PodDisruptionBudget", deployment, name, spec=budget),
         build_manifest(
             "apps/v1", "StatefulSet", deployment, name, spec=_build_stateful_set(deployment, valkey, labels, digest)
         ),
-        build_manifest("v1", "ConfigMap", deployment, f"{name}-jobs", data=render_job_playbooks(deployment, valkey)),
-        build_manifest("batch/v1", "Job", deployment, f"{name}-form", spec=_build_job_spec(deployment, "form.yml")),
+        build_manifest("v1", "ConfigMap", deployment, f"{name}-jobs", data=playbooks),
+        build_manifest(
+            "batch/v1", "Job", deployment, f"{name}-form-{version}", spec={**form, "ttlSecondsAfterFinished": 3600}
+        ),
         build_manifest("batch/v1", "CronJob", deployment, f"{name}-meet", spec=_build_reconnect_cron_job(deployment)),
+        *include_if(deployment.options["kubernetes_valkey_backup_schedule"], backup),
+    ]
+
+
+def _compute_digest(content: object) -> str:
+    return hashlib.sha256(json.dumps(content, sort_keys=True).encode()).hexdigest()
+
+
+def _build_claim_spec(deployment: KubernetesTarget, size: str) -> dict[str, Any]:
+    claim: dict[str, Any] = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": size}}}
+    storage_class = deployment.options["kubernetes_storage_class"]
+    return {**claim, "storageClassName": storage_class} if storage_class else claim
+
+
+def _build_volume_claims(deployment: KubernetesTarget, valkey: ValkeySpec) -> list[Manifest]:
+    """Return the claims of the backups and of the pods. A StatefulSet uses an existing claim that has the name it would choose."""
+    name, options = deployment.valkey_service, deployment.options
+    variables = {f"data-{name}-{number}": "kubernetes_valkey_storage" for number in range(valkey.instances)}
+    if options["kubernetes_valkey_backup_schedule"]:
+        variables[f"{name}-backups"] = "kubernetes_valkey_backup_storage"
+    for variable in variables.values():
+        parse_mebibytes(variable, options[variable])
+    return [
+        build_manifest(
+            "v1", "PersistentVolumeClaim", deployment, claim, spec=_build_claim_spec(deployment, options[variable])
+        )
+        for claim, variable in variables.items()
     ]
 
 
 def render_job_playbooks(deployment: KubernetesTarget, valkey: ValkeySpec) -> dict[str, str]:
-    """Return the idempotent playbooks that create the cluster and add pods to it, and that reconnect pods with new addresses."""
+    """Return the playbooks that create the cluster and add pods to it, reconnect pods with new addresses, and back up."""
     service = deployment.valkey_service
     pods = [f"{service}-{number}" for number in range(valkey.instances)]
-    arguments = {
+    arguments: dict[str, Any] = {
         "username": "admin",
         "password": "{{ lookup('ansible.builtin.file', '" + CONFIG + "/admin-password') }}",
         "tls": True,
@@ -70,7 +108,26 @@ def render_job_playbooks(deployment: KubernetesTarget, valkey: ValkeySpec) -> di
     }
     meet = ("Reconnect the nodes", "valkey_meet", arguments)
     form = ("Form the cluster", "valkey_cluster", {**arguments, "replicas": valkey.settings.valkey_replicas})
+    seeds = [f"{node['address']}:{PORT}" for node in arguments["nodes"]]
+    kept = deployment.options["kubernetes_valkey_backup_count"]
+    backup = (
+        "Back up the cluster",
+        "valkey_backup",
+        {**arguments, "nodes": seeds, "cluster": deployment.name, "backup_dir": BACKUPS},
+    )
+    # Labels sort by time. The module has just removed any incomplete backup.
+    find = {
+        "name": "List the backups",
+        "ansible.builtin.find": {"paths": f"{BACKUPS}/valkey", "patterns": "manifest.json", "recurse": True},
+        "register": "manifests",
+    }
+    prune = {
+        "name": "Delete the oldest backups",
+        "ansible.builtin.file": {"path": "{{ item | dirname }}", "state": "absent"},
+        "loop": f"{{{{ (manifests.files | map(attribute='path') | sort)[:-{kept}] }}}}",
+    }
     return {
+        "backup.yml": _render_playbook("Back up the cluster", [backup], find, prune),
         "form.yml": _render_playbook("Form the cluster", [meet, form]),
         "meet.yml": _render_playbook("Reconnect pods after an IP change", [meet]),
     }
@@ -130,8 +187,8 @@ def render_acl(valkey: ValkeySpec) -> str:
     return "\n".join([*lines, ""])
 
 
-def _render_playbook(name: str, tasks: list[tuple[str, str, dict[str, Any]]]) -> str:
-    """Return a playbook as JSON, which is valid YAML."""
+def _render_playbook(name: str, tasks: list[tuple[str, str, dict[str, Any]]], *final: dict[str, Any]) -> str:
+    """Return a playbook as JSON, which is valid YAML. tasks call the collection's modules with retries, and `final` follows as is."""
     steps = [
         {
             "name": title,
@@ -149,7 +206,7 @@ def _render_playbook(name: str, tasks: list[tuple[str, str, dict[str, Any]]]) ->
         "connection": "local",
         "gather_facts": False,
         "vars": {"ansible_python_interpreter": "{{ ansible_playbook_python }}"},
-        "tasks": steps,
+        "tasks": [*steps, *final],
     }
     return json.dumps([play], indent=2) + "\n"
 
@@ -164,6 +221,8 @@ def _validate_valkey_spec(deployment: KubernetesTarget, valkey: ValkeySpec) -> N
             "kubernetes_image is empty, but the Valkey cluster jobs need an image that contains this collection",
             "Build one with ansible-builder (see docs/kubernetes.md) and set kubernetes_image.",
         )
+    if (count := deployment.options["kubernetes_valkey_backup_count"]) < 1:
+        raise OperationError(f"kubernetes_valkey_backup_count is {count}. Expected at least 1")
     replicas = valkey.settings.valkey_replicas
     primaries = valkey.instances // (replicas + 1)
     if primaries < 3:
@@ -244,14 +303,7 @@ def _build_stateful_set(
     deployment: KubernetesTarget, valkey: ValkeySpec, labels: dict[str, str], digest: str
 ) -> dict[str, Any]:
     options = deployment.options
-    parse_mebibytes("kubernetes_valkey_storage", options["kubernetes_valkey_storage"])
     memory = options["kubernetes_valkey_memory"]
-    claim: dict[str, Any] = {
-        "accessModes": ["ReadWriteOnce"],
-        "resources": {"requests": {"storage": options["kubernetes_valkey_storage"]}},
-    }
-    if options["kubernetes_storage_class"]:
-        claim["storageClassName"] = options["kubernetes_storage_class"]
     container = {
         "name": "valkey",
         "image": options["kubernetes_valkey_image"] or f"valkey/valkey:{valkey.version}",
@@ -292,7 +344,9 @@ def _build_stateful_set(
         "persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Retain", "whenScaled": "Retain"},
         "selector": {"matchLabels": labels},
         "template": pod,
-        "volumeClaimTemplates": [{"metadata": {"name": "data"}, "spec": claim}],
+        "volumeClaimTemplates": [
+            {"metadata": {"name": "data"}, "spec": _build_claim_spec(deployment, TEMPLATE_STORAGE)}
+        ],
     }
 
 
@@ -335,3 +389,15 @@ def _build_reconnect_cron_job(deployment: KubernetesTarget) -> dict[str, Any]:
             "spec": {**_build_job_spec(deployment, "meet.yml"), "backoffLimit": 0, "activeDeadlineSeconds": 300}
         },
     }
+
+
+def _build_backup_cron_job(deployment: KubernetesTarget) -> dict[str, Any]:
+    job = _build_job_spec(deployment, "backup.yml")
+    pod, claim = job["template"]["spec"], {"claimName": f"{deployment.valkey_service}-backups"}
+    pod["volumes"] += [{"name": "backups", "persistentVolumeClaim": claim}, {"name": "locks", "emptyDir": {}}]
+    pod["containers"][0]["volumeMounts"] += [
+        {"name": "backups", "mountPath": BACKUPS},
+        {"name": "locks", "mountPath": "/run/holdfast"},
+    ]
+    schedule = deployment.options["kubernetes_valkey_backup_schedule"]
+    return {"schedule": schedule, "concurrencyPolicy": "Forbid", "jobTemplate": {"spec": {**job, "backoffLimit": 2}}}

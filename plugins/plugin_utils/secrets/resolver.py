@@ -24,6 +24,7 @@ ALPHABET = string.ascii_letters + string.digits
 LENGTH = 32
 # Stands in for a secret in check mode until a real run has generated it.
 PLACEHOLDER = "MadeByTheFirstRealRun"
+MAY_CREATE = "__may_create_secrets"
 
 
 def read_or_create_secret(
@@ -86,8 +87,12 @@ def _generate_secret(length: int) -> str:
 
 
 def get_secret_creation_options(task_vars: Mapping[str, Any]) -> dict[str, bool]:
-    """Return the keyword arguments of read_or_create_secret for a task. Only a run that has passed the preflight creates secrets."""
-    return {"check_mode": task_vars.get("ansible_check_mode", False), "may_create": "__preflight_verdict" in task_vars}
+    """Return the keyword arguments of read_or_create_secret for a task.
+
+    Only a run that has passed the preflight creates secrets, or a task that needs no hosts and sets MAY_CREATE.
+    """
+    may_create = "__preflight_verdict" in task_vars or MAY_CREATE in task_vars
+    return {"check_mode": task_vars.get("ansible_check_mode", False), "may_create": may_create}
 
 
 def _write_file_if_absent(path: str, value: str) -> None:
