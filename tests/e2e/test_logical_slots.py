@@ -1,13 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Change data capture with pg_recvlogical, through switchovers, failovers and restores."""
+"""Change data capture with pg_recvlogical and Debezium, through switchovers, failovers and restores."""
 
 from __future__ import annotations
 
 import contextlib
 import json
+import os
 import re
 import subprocess
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -27,6 +29,20 @@ CONSUMER = (
     " --property=EnvironmentFile=/srv/orders_cdc/environment pg_recvlogical --dbname=orderdb --slot={slot}"
     " --start --no-loop --status-interval=1 --fsync-interval=1 --file=/srv/{slot}.out {options}"
 )
+DEBEZIUM = os.environ.get("HOLDFAST_DEBEZIUM")
+# Prints each change as JSON. The arguments are the engine's properties.
+DEBEZIUM_ENGINE = """
+import io.debezium.engine.DebeziumEngine;
+import io.debezium.engine.format.Json;
+
+public class Engine {
+    public static void main(String[] arguments) {
+        var properties = new java.util.Properties();
+        for (var argument : arguments) properties.put(argument.split("=", 2)[0], argument.split("=", 2)[1]);
+        DebeziumEngine.create(Json.class).using(properties).notifying(change -> System.out.println(change.value())).build().run();
+    }
+}
+"""
 
 
 def wait_for_slots(lab: Lab, expected: str = "ledger\norders_cdc") -> None:
@@ -131,6 +147,48 @@ def test_switchover_does_not_wait_for_a_consumer_that_confirms_nothing(cdc: Lab)
         cdc.play("switchover")
     assert ledger.errors == []
     cdc.sql("ALTER ROLE orders_cdc RESET wal_sender_timeout")
+
+
+@contextlib.contextmanager
+def run_debezium(lab: Lab, directory: Path) -> Iterator[Callable[[], set[int]]]:
+    """Run the connector with the generated settings. Yield a function that returns the markers that it has delivered."""
+    exported = lab.secrets / "endpoints/orders_cdc"
+    settings = json.loads((exported / "debezium.json").read_text().replace("/srv/orders_cdc", str(exported)))
+    properties = settings["config"] | {"name": settings["name"], "offset.storage.file.filename": directory / "offsets"}
+    program, output = directory / "Engine.java", directory / "output"
+    program.write_text(DEBEZIUM_ENGINE)
+    command = ["java", "-cp", f"{DEBEZIUM}/*", str(program), *(f"{name}={value}" for name, value in properties.items())]
+    with output.open("w") as log, subprocess.Popen(command, stdout=log, stderr=log) as process:
+
+        def read_markers() -> set[int]:
+            assert process.poll() is None, output.read_text()[-5000:]
+            return set(map(int, re.findall(r'"after":{"marker":(\d+)', output.read_text())))
+
+        try:
+            yield read_markers
+        finally:
+            process.kill()
+
+
+@pytest.mark.skipif(not DEBEZIUM, reason="not run: set HOLDFAST_DEBEZIUM to a directory with Debezium's JARs")
+def test_idle_debezium_does_not_delay_a_switchover(cdc: Lab, tmp_path: Path) -> None:
+    cdc.sql("SET ROLE orders; CREATE TABLE events.markers AS SELECT 0 AS marker", "orderdb")
+    active = f"{ACTIVE} AND slot_name = 'orders_cdc'"
+    # The ledger's table is not published, so the connector is idle while the WAL advances.
+    with run_debezium(cdc, tmp_path) as read_markers, Ledger.pooled(cdc, clients=1, pause=0.1) as ledger:
+        assert eventually(read_markers, bool, 120) == {0}
+        for marker in (1, 2, 3):
+            wait_for_slots(cdc)
+            assert eventually(lambda: cdc.sql(active), "1".__eq__) == "1"
+            former = cdc.hosts[cdc.leader()]
+            cdc.play("switchover")
+            journal = former.check_output("journalctl --unit=patroni --output=short-unix")
+            times = re.findall(r"(?m)^([\d.]+) .*(?:fast shutdown request|database system is shut down)", journal)
+            print(f"The shutdown took {float(times[-1]) - float(times[-2]):.1f} s")
+            cdc.sql(f"INSERT INTO events.markers VALUES ({marker})", "orderdb")
+            assert eventually(lambda: max(read_markers()), marker.__eq__, 120) == marker
+    print(f"Clients waited at most {ledger.longest_wait():.1f} s in a switchover")
+    assert (ledger.errors, ledger.lost()) == ([], [])
 
 
 def test_restore_is_reported_and_only_an_absent_slot_is_dropped(cdc: Lab) -> None:
