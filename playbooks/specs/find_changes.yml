@@ -35,3 +35,4 @@ argument_specs:
         type: int
         default: 600
 needs: [[backup], [postgresql]]
+hosts: {uses: [first backup host], requires: [first backup host]}

@@ -27,7 +27,7 @@ POLICIES = {
     path.stem: specification.parse_spec(path.stem, read_yaml(path)).hosts
     for path in sorted(ROOT.glob("playbooks/specs/*.yml"))
 }
-READ_ONLY = {"check", "endpoints", "find_changes", "init", "kubernetes", "preflight", "report", "status"}
+READ_ONLY = {"check", "endpoints", "init", "kubernetes", "preflight", "report", "status"}
 
 
 def list_problems(playbook: str, selected: list[str], down: list[str]) -> str:

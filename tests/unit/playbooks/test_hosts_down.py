@@ -40,6 +40,9 @@ def test_no_play_targets_a_host_that_is_down(host: str, column: int) -> None:
         return selected if "._backup_host" in pattern else templar.template(trust_as_template(pattern))
 
     playbooks = [row[0] for row in ROWS if row[column] == "runs"]
+    if host == "node1":
+        # The table is for any other host, and the page names this exception.
+        playbooks.remove("import_valkey")
     assert "site" in playbooks
     targeting = [
         f"{name}.yml: {play['name']}"

@@ -322,11 +322,11 @@ def _check_job_health(job: Mapping[str, Any], moment: float) -> Iterator[Finding
         yield Finding("backup_job_never_ran", "warning", name, actual, "the job runs on schedule", remedy)
     elif (outcome := select_last_finished_run(last)) and not outcome.get("ok"):
         actual, remedy = " ".join(str(outcome.get("message", "")).split())[:400], f"Fix the cause, then run {start}."
-        # The backups themselves are at risk.
-        rule, severity = (
-            ("backup_unlocked", "critical") if job.get("kind") == "lock" else ("backup_job_failed", "warning")
-        )
-        yield Finding(rule, severity, name, actual, "a successful run", remedy)
+        if job.get("kind") == "lock":
+            # The backups themselves are at risk.
+            yield Finding("backup_unlocked", "critical", name, actual, "a successful run", remedy)
+        else:
+            yield Finding("backup_job_failed", "warning", name, actual, "a successful run", remedy)
     elif outcome and job.get("kind") == "snapshot" and outcome.get("state") == "skipped":
         remedy = "Enlarge the disk, or set snapshot_path to a directory on another one."
         yield Finding(
