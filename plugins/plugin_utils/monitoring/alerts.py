@@ -464,7 +464,7 @@ def _define_backup_alerts() -> list[Alert]:
         ),
         _alert_on_finding(
             "BackupUnusable",
-            "backup_overdue|backup_unverified|backup_drill_failed|backup_archive_gap|backup_job_off"
+            "backup_overdue|backup_unverified|backup_drill_failed|backup_archive_gap|backup_job_off|backup_unlocked"
             "|backup_missing|backup_history_missing|backup_foreign_timeline|backup_checksum_errors",
             5 * MINUTE,
             "critical",
@@ -472,7 +472,7 @@ def _define_backup_alerts() -> list[Alert]:
         ),
         _alert_on_finding(
             "BackupAtRisk",
-            "backup_unlocked|backup_unprotected|backup_repository_space",
+            "backup_unprotected|backup_repository_space",
             5 * MINUTE,
             "warning",
             "backups",

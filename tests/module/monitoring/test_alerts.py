@@ -108,6 +108,7 @@ CAUSES: dict[str, list[Series]] = {
         ('holdfast_backup_limit_seconds{engine="valkey",what="good"}', 3600, 3600),
     ],
     "BackupUnusable": name_finding_series("backup_drill_failed"),
+    "BackupAtRisk": name_finding_series("backup_unprotected", "warning"),
     "BackupJobFailed": [('holdfast_backup_task_ok{task="logical"}', 1, 0)],
     "BackupRepositoryDown": [('holdfast_backup_repository_up{repository="main"}', 1, 0)],
     "BackupMetricsStale": [("holdfast_backup_read_timestamp_seconds", NOW, 1800)],
