@@ -42,9 +42,11 @@ def start_copy(stanza: str, directory: str, plan: Mapping[str, Any]) -> None:
 
 def cancel_copy(directory: str) -> None:
     """Stop the copy and withdraw its approval, if there is one. Raises OperationError."""
-    done = run_to_completion(["systemctl", "stop", REPLICA_COPY_UNIT])
-    if done.returncode not in (0, UNIT_NOT_FOUND):
-        raise OperationError(f"Cannot stop {REPLICA_COPY_UNIT}: {done.stderr.strip()}", "Rerun the playbook")
+    # Without systemd, no copy can have been started (sd_booted(3)).
+    if os.path.isdir("/run/systemd/system"):
+        done = run_to_completion(["systemctl", "stop", REPLICA_COPY_UNIT])
+        if done.returncode not in (0, UNIT_NOT_FOUND):
+            raise OperationError(f"Cannot stop {REPLICA_COPY_UNIT}: {done.stderr.strip()}", "Rerun the playbook")
     with run_as_user("postgres"), contextlib.suppress(FileNotFoundError):
         os.unlink(f"{directory}.json")
 
