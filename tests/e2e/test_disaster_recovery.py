@@ -104,8 +104,9 @@ def test_total_loss(lab: Lab, store: object_stores.LockedStore, options: dict[st
         assert "heartbeat-" in found
     ledger, archived = lose(lab, lab.all_hosts)
     backups.install_store_ca(lab, store)
-    lost = [{"name": "main", "type": "host"}]
-    workload.assert_rejected(lab, "cannot be read without", PLAYBOOK, pgbackrest_repositories=lost, **options)
+    # An off-site target has a copy of the secret store too.
+    lost: dict[str, Any] = {"pgbackrest_repositories": [{"name": "main", "type": "host"}], "backup_offsite": []}
+    workload.assert_rejected(lab, "cannot be read without", PLAYBOOK, **lost, **options)
     assert not lab.secrets.exists()
 
     recover(lab, options)

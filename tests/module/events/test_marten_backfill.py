@@ -40,7 +40,7 @@ def is_killed(store, monkeypatch, writes, **options):
     with monkeypatch.context() as patch:
         patch.setattr(Connection, "execute", lambda self, sql, *values: dying(self, sql, execute(self, sql, *values)))
         patch.setattr(
-            Connection, "copy_from", lambda self, into, file: dying(self, f"COPY {into}", copy_from(self, into, file))
+            Connection, "copy_from", lambda self, into, *rest: dying(self, f"COPY {into}", copy_from(self, into, *rest))
         )
         try:
             store.load("target", **options)

@@ -63,7 +63,8 @@ NOT_RENDERED = r"""
     | cluster_(addresses|hosts_down) | etcd_(peer_name|previous_root_passwords) | haproxy_vip_command | host_(package|sysctl|valkey_suite)
     | monitoring_export_dir | patroni_(akka|event_stores|extension|fencing_command|logical_slots|standby_cluster)
     | patroni_databases\.extensions | pgbackrest_repositories\.host | preflight_ | tls_(?!extra_names)
-    | valkey_(dead|leaving)_hosts | valkey_instances\.slots
+    | valkey_(dead|leaving)_hosts | valkey_instances\.slots | pgbackrest_repositories\.snapshot_path
+    | (backup_offsite|pgbackrest_repositories)\.(user|private_key|known_hosts)
 """
 
 
