@@ -16,7 +16,7 @@ from typing import IO, Any
 from ..backup.storage.manifest import ManifestFile
 from ..errors import OperationError
 from ..host.polling import sleep
-from ..host.process import ChildProcess
+from ..host.process import ChildProcess, require_pipe
 from . import encryption
 
 _BLOCK_BYTES = 1 << 18
@@ -53,13 +53,6 @@ def write_compressed_file(
         if process.wait() != 0 or not written:
             raise OperationError(f"zstd exited with status {process.returncode} while writing {path}.")
     return written[0], rows
-
-
-def require_pipe(stream: IO[Any] | None) -> IO[Any]:
-    """Return a subprocess pipe, asserting that it exists."""
-    if stream is None:
-        raise AssertionError("the subprocess was started without the required pipe")
-    return stream
 
 
 def _copy_to_file(source: IO[Any], file: IO[bytes], rate: float) -> ManifestFile:

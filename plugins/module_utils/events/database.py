@@ -14,12 +14,12 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from ..errors import OperationError
-from ..host.process import ChildProcess
+from ..host.process import ChildProcess, require_pipe
 from ..postgresql import unprivileged
 from ..postgresql.client import Connection, SqlClient, SqlError
 from ..postgresql.sql import quote_literal
 from ..reserved_users import LIMITED, RESTORER
-from .compression import require_pipe, start_low_priority_process
+from .compression import start_low_priority_process
 
 _LONGEST_ERROR = 1500
 _SETTINGS = {"timezone": "UTC", "intervalstyle": "iso_8601", "jit": "off"}

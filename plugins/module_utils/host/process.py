@@ -8,7 +8,7 @@ import pwd
 import shutil
 import subprocess
 from collections.abc import Callable, Sequence
-from typing import Any
+from typing import IO, Any
 
 # Administrative commands are not in every user's PATH.
 ADMIN_PATH = "/usr/local/sbin:/usr/sbin:/sbin"
@@ -66,3 +66,10 @@ def run(
     if check and done.returncode:
         raise OSError(f"{program}: {' '.join(done.stderr.split()) or f'exit status {done.returncode}'}")
     return done.returncode, done.stdout or (done.stderr if done.returncode else "")
+
+
+def require_pipe(stream: IO[Any] | None) -> IO[Any]:
+    """Return a subprocess pipe, asserting that it exists."""
+    if stream is None:
+        raise AssertionError("the subprocess was started without the required pipe")
+    return stream

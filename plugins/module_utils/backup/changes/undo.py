@@ -12,7 +12,7 @@ from typing import Any
 
 from ...errors import OperationError
 from ...formatting import format_count
-from ...host.process import ChildProcess
+from ...host.process import ChildProcess, require_pipe
 from ...host.progress.progress_file import ProgressFile
 from ...pgbackrest.repository import format_lsn
 from ...postgresql import unprivileged
@@ -191,9 +191,8 @@ class TableCopier:
                 stderr=subprocess.PIPE,
             ) as process,
         ):
-            assert process.stdout and process.stderr
-            rows = connection.copy_from(copy, process.stdout.fileno())
-            error = process.stderr.read().decode(errors="replace").strip()
+            rows = connection.copy_from(copy, require_pipe(process.stdout).fileno())
+            error = require_pipe(process.stderr).read().decode(errors="replace").strip()
             if process.wait():
                 raise OperationError(f"Cannot read {table.old.name} in the backup: {error}")
         return rows

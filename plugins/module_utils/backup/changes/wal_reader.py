@@ -17,7 +17,7 @@ from typing import NamedTuple
 
 from ...errors import OperationError
 from ...host.files.privileges import run_as_user
-from ...host.process import ChildProcess
+from ...host.process import ChildProcess, require_pipe
 from ...pgbackrest import repository, timelines
 from ...pgbackrest.catalog import UNREADABLE
 from ...pgbackrest.timelines import SEGMENT_BYTES
@@ -248,9 +248,9 @@ class WalReader(WalHistory):
             tempfile.TemporaryFile() as errors,
             ChildProcess(command, USER, stdout=subprocess.PIPE, stderr=errors, **options) as process,
         ):
-            assert process.stdout
-            while chunk := process.stdout.read(CHUNK_BYTES):
-                yield (chunk + process.stdout.readline()).decode("latin-1")
+            output = require_pipe(process.stdout)
+            while chunk := output.read(CHUNK_BYTES):
+                yield (chunk + output.readline()).decode("latin-1")
             if process.wait():
                 errors.seek(0)
                 name = timelines.format_segment_name(self._find_timeline(segment), segment)
