@@ -12,10 +12,10 @@ import subprocess
 from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import FIRST_EXCEPTION, ThreadPoolExecutor, wait
 from dataclasses import replace
-from typing import IO, Any, cast
+from typing import Any
 
 from ..errors import OperationError
-from ..host.process import ChildProcess
+from ..host.process import ChildProcess, require_pipe
 from ..host.progress.estimate import BYTES
 from ..host.progress.progress_file import ProgressFile
 from ..postgresql.client import Connection, SqlClient
@@ -77,7 +77,7 @@ def _load_table(source: SourceServer, snapshot: str, target: Connection, name: s
         command, env=environment, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE
     ) as reader:
         try:
-            target.copy_from(table, cast("IO[bytes]", reader.stdout).fileno(), f"{option}, FREEZE")
+            target.copy_from(table, require_pipe(reader.stdout).fileno(), f"{option}, FREEZE")
         except BaseException:
             reader.kill()
             raise

@@ -11,7 +11,7 @@ from typing import IO, Any
 
 from ..errors import OperationError
 
-Word = bytes | str | int
+Word = bytes | str | int  # pylint: disable=unsupported-binary-operation
 
 
 def encode_command(words: Iterable[Word]) -> bytes:
