@@ -58,7 +58,7 @@ def test_check_reports_and_restart_rejects_what_a_stopped_member_lacks(cluster, 
     assert re.search(r"node2  \[startup_requirement\]\s+Found: +lacks the preloaded library declared_meanwhile", report)
     assert re.search(r"node2  \[startup_requirement\]\s+Found: +lacks the tablespace directory", report)
     for kind in ("password", "certificate"):
-        assert re.search(rf"controller  \[operation_unfinished\]\s+Found: +A {kind} rotation is unfinished", report)
+        assert re.search(rf"secret store  \[operation_unfinished\]\s+Found: +A {kind} rotation is unfinished", report)
     assert "Repair started" in report
     failure = " ".join(failure.split())
     for text in ("Patroni is paused", "node2: lacks the preloaded library", "node2: lacks the tablespace", "site.yml"):

@@ -193,8 +193,9 @@ class ValkeyServers:
             "tls-cert-file": str(self.certificates.combined),
             "tls-key-file": str(self.certificates.combined),
             "aclfile": str(self.directory / "users.acl"),
-            "masteruser": "admin",
-            "masterauth": PASSWORD,
+            # The collection's programs read Valkey's names for these, which Redis does not know.
+            "masteruser" if self.version in REDIS_SUITES else "primaryuser": "admin",
+            "masterauth" if self.version in REDIS_SUITES else "primaryauth": PASSWORD,
         }
 
     @property
