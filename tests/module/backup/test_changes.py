@@ -117,6 +117,8 @@ def test_every_mistake_and_no_decoy_is_listed_and_undone(version: int, steps: in
         workload = MistakeWorkload(cluster, "shop", generator)
         cluster.run_pgbackrest("backup", "--type=full")
         workload.run(steps // 2)
+        fork = workload.read_segment_number()
+        earlier = list(workload.mistakes)
         cluster.fail_over()
         workload.run(steps // 2)
         result = find(cluster)
@@ -125,11 +127,27 @@ def test_every_mistake_and_no_decoy_is_listed_and_undone(version: int, steps: in
         assert list(found) == [mistake.xid for mistake in workload.mistakes], result["report"]
         for mistake in workload.mistakes:
             assert_listed(mistake, found[mistake.xid])
-        for mistake in generator.sample(workload.mistakes, undone):
+        # The next test shows the limit that excludes these.
+        excluded = [mistake for mistake in earlier if mistake.prepared_in == fork]
+        for mistake in generator.sample([one for one in workload.mistakes if one not in excluded], undone):
             restored = restore(cluster, found[mistake.xid])
             copies = [workload.read_rows(table["copy"]) for table in restored["tables"]]
             assert copies == [rows for _oid, rows in sorted(mistake.rows.items())]
             cluster.run_script(f"{restored['insert_sql']}\n{restored['update_sql']}", "shop")
+
+
+def test_two_phase_commit_in_the_segment_of_a_failover_cannot_be_undone() -> None:
+    """PostgreSQL 17.12 replays that segment from the new timeline's file, but looks for the PREPARE record in the old one's."""
+    with run_archived_cluster() as cluster:
+        cluster.add_replica()
+        cluster.primary.query("CREATE DATABASE shop OWNER app")
+        cluster.run_script("CREATE TABLE orders AS SELECT generate_series(1, 100)", "shop")
+        cluster.run_pgbackrest("backup", "--type=full")
+        sql = "BEGIN; DELETE FROM orders; PREPARE TRANSACTION 'one'; COMMIT PREPARED 'one'"
+        transaction = make_mistake(cluster, sql)
+        cluster.fail_over()
+        with pytest.raises(OperationError, match=r"requested WAL segment pg_wal/00000001\w+ has already been removed"):
+            restore(cluster, transaction)
 
 
 @pytest.mark.parametrize(
