@@ -23,6 +23,7 @@
         arguments: [find-changes]
         request:
           since: "{{ __options.find_changes_since }}"
+          # ansible-lint mistakes this key for the task keyword, which takes no braces.
           until: "{{ __options.find_changes_until }}" # noqa: jinja[spacing]
           database: "{{ __options.find_changes_database }}"
           table: "{{ __options.find_changes_table }}"

@@ -4,7 +4,6 @@
 from __future__ import annotations
 
 import contextlib
-import datetime
 import json
 import os
 import shutil
@@ -20,6 +19,7 @@ import pytest
 from support import backups
 from support.lab import Lab, eventually
 from support.servers import object_stores, real_stores, valkey_load
+from support.servers.clock import note_time
 from support.servers.real_stores import BUCKET, RealStore
 from support.sites import create_staging_host
 from support.snapshots import POSTGRESQL, create_hosts, wait_until_healthy
@@ -65,14 +65,6 @@ def add_mark(lab: Lab, name: str) -> None:
 
 def read_marks(lab: Lab) -> str:
     return lab.sql("SELECT string_agg(name, ', ') FROM marks", "orderdb")
-
-
-def note_time() -> str:
-    """Return a whole second that lies between what came before and what follows."""
-    time.sleep(1.1)
-    moment = datetime.datetime.now(datetime.UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
-    time.sleep(1.1)
-    return moment
 
 
 def add_versions(store: RealStore, key: str) -> None:

@@ -3,12 +3,10 @@
 
 from __future__ import annotations
 
-import datetime
 import json
 import os
 import shutil
 import tempfile
-import time
 from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
@@ -31,6 +29,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.errors import
 from ansible_collections.holdfast.persistence.plugins.module_utils.pgbackrest import command_options, heartbeat
 from support.servers import real_stores
 from support.servers.archived_cluster import run_archived_cluster
+from support.servers.clock import note_time
 from support.servers.postgresql import USER
 from support.servers.real_stores import BUCKET, LOCK_DAYS, RealStore, run_store
 
@@ -187,9 +186,7 @@ def test_earlier_state_is_copied_once(kind: str, directory: Path) -> None:
         files = {"backup/lab/backup.info": b"catalog", "empty": b"", offsite.OWNER_FILE: b"{}"}
         for name, content in files.items():
             client.put_object(Bucket=BUCKET, Key=f"lab/{name}", Body=content, ChecksumAlgorithm="CRC32")
-        time.sleep(1.1)
-        moment = datetime.datetime.now(datetime.UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
-        time.sleep(1.1)
+        moment = note_time()
         client.put_object(Bucket=BUCKET, Key="lab/later", Body=b"later", ChecksumAlgorithm="CRC32")
         server.destroy_everything()
 

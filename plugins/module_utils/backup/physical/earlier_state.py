@@ -80,13 +80,14 @@ def stage_repository(entry: Entry, time: str, directory: str, *, check_mode: boo
     )
     target = offsite.RcloneLocation(context, {"name": "clone_source", "type": "local", "prefix": directory})
     origin = {"source": source.location, "time": time}
-    if _read_origin(target) == {**origin, "is_complete": True} and time:
+    found = _read_origin(target)
+    if found.pop("is_complete", False) and found == origin and time:
         _give_to_postgres(directory)
         return []
     files, size = _measure_source(source, time)
     if not check_mode:
-        if _read_origin(target).items() - {("is_complete", False), ("is_complete", True)} != origin.items():
-            shutil.rmtree(directory, ignore_errors=True)
+        if found != origin and os.path.exists(directory):
+            shutil.rmtree(directory)
         create_directories(directory, 0o700)
         present = json.loads(target.run_rclone("size", "--json", target.base))["bytes"]
         if (free := shutil.disk_usage(directory).free) < size - present:

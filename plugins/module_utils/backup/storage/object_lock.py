@@ -44,6 +44,7 @@ def verify_lock(entry: Mapping[str, Any], cluster: str) -> None:
 
     entry is in the format of backup_offsite. is_repository is true in it if pgBackRest uses the bucket.
     """
+    # Only hosts with a locked bucket have boto3, and the other jobs should not wait for it to load.
     try:
         import boto3  # noqa: PLC0415
         import botocore.config  # noqa: PLC0415
