@@ -52,8 +52,6 @@ class Mistake:
     changes: set[tuple[str, int, int]]
     rows: dict[int, list[str]] = field(default_factory=dict)
     names: dict[int, str] = field(default_factory=dict)
-    # The number of the segment with its PREPARE record, in a two-phase commit.
-    prepared_in: int | None = None
 
 
 class MistakeWorkload:
@@ -146,10 +144,6 @@ class MistakeWorkload:
         steps.insert(2, ("", 0, f"SAVEPOINT undone; {statement}; ROLLBACK TO undone; SELECT pg_switch_wal()"))
         self._make_mistake(steps)
 
-    def read_segment_number(self) -> int:
-        """Return the number of the WAL segment that is being written."""
-        return int(self._execute("SELECT pg_current_wal_lsn() - '0/0'")[0]) >> 24
-
     def read_rows(self, table: str) -> list[str]:
         """Return the rows of a table as sorted text."""
         return sorted(self._execute(f"SELECT t::text FROM {table} t"))
@@ -162,17 +156,12 @@ class MistakeWorkload:
             for action, oid, sql in steps:
                 counts[action, oid] = counts.get((action, oid), 0) + max(0, connection.execute(sql).rowcount)
             ((xid,),) = connection.execute("SELECT pg_current_xact_id()::text::int").fetchall()
-            end, *rest = self._random.choice(
+            for sql in self._random.choice(
                 [["COMMIT"], ["PREPARE TRANSACTION 'mistake'", "COMMIT PREPARED 'mistake'"]]
-            )
-            connection.execute(end)
-            prepared_in = self.read_segment_number() if rest else None
-            for sql in rest:
+            ):
                 connection.execute(sql)
         changes = {(action, oid, count) for (action, oid), count in counts.items() if action}
-        self.mistakes.append(
-            Mistake(xid, changes, rows, {oid: self.recorded.get(oid, "") for oid in oids}, prepared_in)
-        )
+        self.mistakes.append(Mistake(xid, changes, rows, {oid: self.recorded.get(oid, "") for oid in oids}))
         for action, oid, _count in changes:
             if action == "DROP TABLE":
                 del self._tables[oid]

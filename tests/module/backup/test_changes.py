@@ -117,8 +117,6 @@ def test_every_mistake_and_no_decoy_is_listed_and_undone(version: int, steps: in
         workload = MistakeWorkload(cluster, "shop", generator)
         cluster.run_pgbackrest("backup", "--type=full")
         workload.run(steps // 2)
-        fork = workload.read_segment_number()
-        earlier = list(workload.mistakes)
         cluster.fail_over()
         workload.run(steps // 2)
         result = find(cluster)
@@ -127,18 +125,17 @@ def test_every_mistake_and_no_decoy_is_listed_and_undone(version: int, steps: in
         assert list(found) == [mistake.xid for mistake in workload.mistakes], result["report"]
         for mistake in workload.mistakes:
             assert_listed(mistake, found[mistake.xid])
-        # The next test shows the limit that excludes these.
-        excluded = [mistake for mistake in earlier if mistake.prepared_in == fork]
-        for mistake in generator.sample([one for one in workload.mistakes if one not in excluded], undone):
+        for mistake in generator.sample(workload.mistakes, undone):
             restored = restore(cluster, found[mistake.xid])
             copies = [workload.read_rows(table["copy"]) for table in restored["tables"]]
             assert copies == [rows for _oid, rows in sorted(mistake.rows.items())]
             cluster.run_script(f"{restored['insert_sql']}\n{restored['update_sql']}", "shop")
 
 
-def test_two_phase_commit_in_the_segment_of_a_failover_cannot_be_undone() -> None:
+@pytest.mark.parametrize("version", [17, *(pytest.param(version, marks=pytest.mark.e2e_full) for version in (15, 18))])
+def test_two_phase_commit_in_the_segment_of_a_failover_is_undone(version: int) -> None:
     """PostgreSQL 17.12 replays that segment from the new timeline's file, but looks for the PREPARE record in the old one's."""
-    with run_archived_cluster() as cluster:
+    with run_archived_cluster(version) as cluster:
         cluster.add_replica()
         cluster.primary.query("CREATE DATABASE shop OWNER app")
         cluster.run_script("CREATE TABLE orders AS SELECT generate_series(1, 100)", "shop")
@@ -146,8 +143,7 @@ def test_two_phase_commit_in_the_segment_of_a_failover_cannot_be_undone() -> Non
         sql = "BEGIN; DELETE FROM orders; PREPARE TRANSACTION 'one'; COMMIT PREPARED 'one'"
         transaction = make_mistake(cluster, sql)
         cluster.fail_over()
-        with pytest.raises(OperationError, match=r"requested WAL segment pg_wal/00000001\w+ has already been removed"):
-            restore(cluster, transaction)
+        assert [table["rows_then"] for table in restore(cluster, transaction)["tables"]] == [100]
 
 
 @pytest.mark.parametrize(
