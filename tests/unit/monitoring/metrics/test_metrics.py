@@ -14,6 +14,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.host.promethe
 )
 from ansible_collections.holdfast.persistence.plugins.module_utils.monitoring.metrics import check_owner, samples
 from ansible_collections.holdfast.persistence.plugins.module_utils.monitoring.metrics.families import HOST_METRICS
+from ansible_collections.holdfast.persistence.plugins.module_utils.monitoring.rules import RULES
 from ansible_collections.holdfast.persistence.plugins.module_utils.patroni.cluster import PatroniCluster, PatroniMember
 from ansible_collections.holdfast.persistence.plugins.module_utils.valkey.topology import parse_cluster_nodes
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.monitoring.alerts import (
@@ -92,3 +93,15 @@ def test_operation_is_labeled_with_its_playbook(who: str, playbook: str) -> None
     (sample,) = samples.build_running_playbook_metric({"id": "1", "who": who})
     assert sample.labels == {"playbook": playbook}
     assert list(samples.build_running_playbook_metric({})) == []
+
+
+def test_alerts_select_only_findings_that_can_be_exported() -> None:
+    selectors = {
+        (name, severity)
+        for alert in define_alerts(TIMING)
+        for names, severity in re.findall(r'rule=~"([^"]+)",severity="(\w+)"', alert.expression)
+        for name in names.split("|")
+    }
+    assert ("backup_unlocked", "critical") in selectors
+    possible = {(name, severity) for name, rule in RULES.items() if rule.engine for severity in rule.severity.split()}
+    assert sorted(selectors - possible) == []
