@@ -14,6 +14,12 @@ from typing import Any
 import psycopg
 import pytest
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql_import import status
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql_upgrade.logical.row_comparison import (
+    Table,
+)
+from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql_upgrade.logical.snapshot_comparison import (
+    TableComparison,
+)
 from support.servers import run_module as modules
 from support.servers.postgresql import PASSWORD, USER, PostgresqlServer
 from support.servers.postgresql_import import (
@@ -155,6 +161,28 @@ def test_database_in_use_is_imported_without_a_difference(case: Import) -> None:
     case.assert_nothing_is_left()
     assert case.target.query("SELECT string_agg(datname, ' ') FROM pg_database WHERE datname ~ '^shop'") == "shop"
     assert PASSWORD not in (case.target.directory / "log").read_text()
+
+
+def test_truncation_cannot_empty_the_snapshots_of_a_comparison(case: Import, monkeypatch: pytest.MonkeyPatch) -> None:
+    """TRUNCATE also hides the rows from earlier snapshots, unless their transactions have locked the table."""
+    servers = (case.source, case.target)
+    for server in servers:
+        server.query("CREATE TABLE staged AS SELECT 1 AS id", "shop")
+    sum_chunks = TableComparison._sum_chunks
+
+    def truncate_first(self: TableComparison, side: Any, *arguments: Any) -> tuple[int, int]:
+        with connect(servers[side is target]) as connection, pytest.raises(psycopg.errors.LockNotAvailable):
+            connection.execute("SET lock_timeout = 50; TRUNCATE staged")
+        return sum_chunks(self, side, *arguments)
+
+    monkeypatch.setattr(TableComparison, "_sum_chunks", truncate_first)
+    with (
+        case.source.client.connect("shop") as source,
+        case.source.client.connect("shop") as locker,
+        case.target.client.connect("shop") as target,
+    ):
+        large = (Table("shop", "public.staged", ("id",)), 1 << 30)
+        TableComparison(source, target, "", 30, "").compare_all([large], locker)
 
 
 def test_check_lists_every_obstacle(case: Import) -> None:

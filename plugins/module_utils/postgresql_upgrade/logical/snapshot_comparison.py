@@ -3,7 +3,8 @@
 
 The two sides must be read at the same point in the source's history. For a table that is being written, a SHARE lock holds the writers
 back until the copy has caught up and both sides have taken a snapshot. That takes as long as the replication lag, whatever the size of
-the table. The rows are then read from those snapshots, without the lock.
+the table. The rows are then read from those snapshots. Only an ACCESS SHARE lock remains, because TRUNCATE and some forms of ALTER TABLE
+would hide the rows from an earlier snapshot too (PostgreSQL manual, "Caveats" of concurrency control).
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from typing import Any
 
 from ...errors import OperationError
 from ...formatting import format_count, format_duration, format_size
-from ...host.polling import Deadline, ProgressDeadline
+from ...host.polling import Deadline, ProgressDeadline, iterate_attempts
 from ...host.progress.estimate import BYTES
 from ...host.progress.progress_file import ProgressFile
 from ...postgresql.client import Connection, SqlError
@@ -23,12 +24,13 @@ from ...postgresql.major_versions import Behavior
 from ...postgresql.sql import quote_literal
 from . import queries
 from .queries import build_checksum_query
-from .replication_objects import LOCK_SECONDS, retry_after_lock_timeout
+from .replication_objects import ATTEMPTS, LOCK_SECONDS, retry_after_lock_timeout
 from .row_comparison import Table
 
 # 64 MiB. A larger table is locked at once, because reading it twice would cost more than the lock.
 CHUNK_PAGES = 8192
 PAGE_BYTES = 8192
+_LOCK_NOT_AVAILABLE = "55P03"
 # The settings that affect how values are printed, in addition to the session's.
 _BEGIN = """BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY;
 SET LOCAL datestyle = 'ISO,YMD'; SET LOCAL timezone = 'UTC'; SET LOCAL lc_monetary = 'C'"""
@@ -41,7 +43,13 @@ def wait_for_catch_up(
 
     The seconds count without progress, unless is_total is true because clients are waiting.
     """
-    position, deadline = source.fetch_int(queries.END_OF_WAL), ProgressDeadline(seconds)
+    _wait_for_position(source.fetch_int(queries.END_OF_WAL), query_target, subscription, seconds, is_total=is_total)
+
+
+def _wait_for_position(
+    position: int, query_target: Callable[[str], Any], subscription: str, seconds: float, *, is_total: bool
+) -> None:
+    deadline = ProgressDeadline(seconds)
     while (applied := query_target(queries.APPLIED_POSITION.format(name=subscription)) or 0) < position:
         deadline.record({} if is_total else {"position": applied})
         if not deadline.wait_to_retry(0.005 if is_total else 0.1):
@@ -121,17 +129,39 @@ class TableComparison:
     @contextlib.contextmanager
     def _take_snapshots(self, table: Table, locker: Connection | None) -> Iterator[None]:
         with contextlib.ExitStack() as transactions:
+            for side in (self._source, self._target):
+                transactions.callback(side.execute, "ROLLBACK")
             with contextlib.ExitStack() as lock:
                 if locker:
-                    # Writers wait only for the lag that arises after this.
-                    self.catch_up()
                     lock.callback(locker.execute, "ROLLBACK")
-                    lock_tables(locker, [table.name])
-                    self.catch_up(2 * LOCK_SECONDS)
-                for side in (self._source, self._target):
-                    transactions.callback(side.execute, "ROLLBACK")
-                    side.execute(f"{_BEGIN}; SELECT 1")
+                    position = self._lock_and_take_source_snapshot(table, locker)
+                    if name := self._subscription:
+                        _wait_for_position(position, self._target.fetch_value, name, 2 * LOCK_SECONDS, is_total=True)
+                else:
+                    _take_snapshot(self._source, table)
+                _take_snapshot(self._target, table)
             yield
+
+    def _lock_and_take_source_snapshot(self, table: Table, locker: Connection) -> int:
+        """Return the WAL position that the copy must reach to have the same rows."""
+        for _is_last in iterate_attempts(ATTEMPTS, LOCK_SECONDS):
+            # Writers wait only for the lag that arises after this.
+            self.catch_up()
+            lock_tables(locker, [table.name])
+            position = self._source.fetch_int(queries.END_OF_WAL)
+            try:
+                # Waiting could mean waiting behind a TRUNCATE, which in turn waits for the locker.
+                _take_snapshot(self._source, table, "NOWAIT")
+                return position
+            except SqlError as error:
+                if error.state != _LOCK_NOT_AVAILABLE:
+                    raise
+            for connection in (locker, self._source):
+                connection.execute("ROLLBACK")
+        raise OperationError(
+            f"Cannot compare {table.name}, because it is constantly being truncated or altered",
+            "Pause that work, then rerun the playbook",
+        )
 
     def _sum_chunks(
         self, side: Connection, table: Table, progress: ProgressFile | None = None, done: int = 0
@@ -154,6 +184,10 @@ class TableComparison:
             if progress:
                 progress.publish(done + first * PAGE_BYTES, note=table.name)
         return rows, checksum
+
+
+def _take_snapshot(side: Connection, table: Table, option: str = "") -> None:
+    side.execute(f"{_BEGIN}; LOCK ONLY {table.name} IN ACCESS SHARE MODE {option}; SELECT 1")
 
 
 def lock_tables(connection: Connection, names: Sequence[str]) -> None:
