@@ -146,6 +146,20 @@ def test_two_phase_commit_in_the_segment_of_a_failover_is_undone(version: int) -
         assert [table["rows_then"] for table in restore(cluster, transaction)["tables"]] == [100]
 
 
+def test_search_continues_after_a_segment_switch_that_spans_two_pages(cluster: ArchivedCluster) -> None:
+    since, offset = now(), "(pg_current_wal_insert_lsn() - '0/0') % 8192"
+    with cluster.connect("shop", "postgres") as connection:
+        # The switch record has 24 bytes, of which 16 follow the next page's header of 24 bytes.
+        while connection.execute("SELECT (pg_switch_wal() - '0/0') % 8192").fetchone() != (40,):
+            connection.execute(
+                f"DO $$BEGIN WHILE {offset} <> 8184 LOOP"
+                " PERFORM pg_logical_emit_message(false, '', repeat('x', (random() * 64)::int)); END LOOP; END$$"
+            )
+    cluster.run_script("DROP TABLE lines", "shop")
+    result = find(cluster, since=since)
+    assert (result["task_warnings"], len(result["transactions"])) == ([], 1)
+
+
 @pytest.mark.parametrize(
     ("sql", "first"),
     [

@@ -172,7 +172,8 @@ class WalReader(WalHistory):
                 start = max(resume, (previous if previous == segment - 1 else segment) * SEGMENT_BYTES)
                 for text in self._run_waldump(segment, start, resource_managers):
                     if match := _LSN.search(text, text.rfind("\n", 0, -1) + 1):
-                        resume = repository.parse_lsn(match[1]) + 8
+                        # This must stay on the record's page. From the next one, pg_waldump would miss a segment switch.
+                        resume = repository.parse_lsn(match[1]) + 1
                     yield segment, text
                 previous = segment
 
