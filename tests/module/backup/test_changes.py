@@ -129,7 +129,9 @@ def test_every_mistake_and_no_decoy_is_listed_and_undone(version: int, steps: in
             restored = restore(cluster, found[mistake.xid])
             copies = [workload.read_rows(table["copy"]) for table in restored["tables"]]
             assert copies == [rows for _oid, rows in sorted(mistake.rows.items())]
-            cluster.run_script(f"{restored['insert_sql']}\n{restored['update_sql']}", "shop")
+            # Two undos could otherwise recreate one dropped table under two names, and the second would clash with the first.
+            script = f"{restored['insert_sql']}\n{restored['update_sql']}".replace("\nCOMMIT;", "\nROLLBACK;")
+            cluster.run_script(script, "shop")
 
 
 @pytest.mark.parametrize("version", [17, *(pytest.param(version, marks=pytest.mark.e2e_full) for version in (15, 18))])
