@@ -319,10 +319,14 @@ class IsolatedRecovery:
         # PostgreSQL picks the first timeline without a history file, and a member may have used one that was never archived.
         numbers = range(state.plan["timeline"] + 1, state.plan["last_timeline"] + 1)
         placeholders = [f"{self._data}/pg_wal/{timelines.format_history_file_name(number)}" for number in numbers]
-        try:
+
+        def start_and_wait() -> None:
             if not self._server.is_running():
                 self._start_recovery(numbers, state.plan["end"] - state.plan["start"])
             self._wait_for_promotion(state)
+
+        try:
+            postmaster.run_recovery(self._data, start_and_wait)
             # Only the server that performed the recovery can report where it ended.
             if not read_text(self._point):
                 point = self._server.client.fetch_value(_REPLAYED) or f"the position in {self._log}"

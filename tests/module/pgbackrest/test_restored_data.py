@@ -96,9 +96,14 @@ class Site:
             (self.root / "hook").unlink()
 
     def restore(
-        self, data: str, plan: dict[str, Any] | None = None, clone: CloneOptions | None = None, **settings: Any
+        self,
+        data: str,
+        plan: dict[str, Any] | None = None,
+        clone: CloneOptions | None = None,
+        point: str = "",
+        **settings: Any,
     ) -> None:
-        """Run the steps that precede the start of Patroni. plan overrides a part of the plan."""
+        """Run the steps that precede the start of Patroni. plan overrides a part of the plan, and point names a restore point."""
         settings |= {"name": "a", "version": "17", "bin_dir": str(self.bin_dir), "shared_buffers": "16MB"}
         settings |= {"data_dir": str(self.root / data), "state_dir": str(self.root / f"{data}-state")}
         options = {"settings": settings, **({"clone": json.dumps(asdict(clone))} if clone else {})}
@@ -107,7 +112,8 @@ class Site:
             for name, value in ({} if clone else self.environment(data)).items():
                 patch.setenv(name, value)
             host = run_module("_pgbackrest_restore", {**options, "step": "inspect"})["host"]
-            request = {"type": "latest", "target": "", **(clone.restore_request_fields if clone else {})}
+            request = {"type": "name" if point else "latest", "target": point}
+            request |= clone.restore_request_fields if clone else {}
             state = asdict(plan_restore([parse_member_facts(host)], request, new_id="first").state)
             arguments = {"step": "plan", "hosts": [host], "restore": state}
             chosen = run_module("_pgbackrest_restore", options | arguments)
@@ -116,8 +122,8 @@ class Site:
             run_module("_pgbackrest_restore", {**options, "step": ["begin", "restore", "verify"], "restore": state})
 
 
-@pytest.fixture(scope="module")
-def site() -> Iterator[Site]:
+@contextlib.contextmanager
+def create_site() -> Iterator[Site]:
     with tempfile.TemporaryDirectory(prefix="holdfast-clone-") as name:
         root = Path(name)
         shutil.chown(root, "postgres")
@@ -144,6 +150,12 @@ def site() -> Iterator[Site]:
             site.sql(f"{AFTER_BACKUP};\n{PREPARED}", "shop")
             site.run("pgbackrest", "--stanza=source", "check")
         yield site
+
+
+@pytest.fixture(scope="module")
+def site() -> Iterator[Site]:
+    with create_site() as created:
+        yield created
 
 
 @pytest.fixture(scope="module")
@@ -251,3 +263,30 @@ def test_interrupted_copy_keeps_the_files_that_are_complete(site: Site) -> None:
     assert (data / "base/1/1249").samefile(site.root / "kept")
     with site.running("resumed"):
         assert site.sql("SELECT count(*) > 0 FROM pg_class", "template1") == "t"
+
+
+def test_prepared_transaction_in_the_segment_of_a_later_failover_is_restored() -> None:
+    with create_site() as site:
+        with site.running("source"):
+            site.sql(f"ROLLBACK PREPARED 'pending';\n{PREPARED}; SELECT pg_create_restore_point('open')", "shop")
+            site.sql("COMMIT PREPARED 'pending'", "shop")
+            # A clean shutdown would end the segment.
+            (site.root / "source/standby.signal").touch()
+            site.run(
+                "pg_ctl", "restart", "--mode=immediate", "-D", site.root / "source", "-l", site.root / "source.log"
+            )
+            site.sql("SELECT pg_promote()")
+            site.run("pgbackrest", "--stanza=source", "check")
+        site.restore("restored", point="open", stanza="source")
+        wal = site.root / "restored/pg_wal"
+        # PostgreSQL would recycle two links to one file as two segments, and must not archive a segment that it did not write.
+        assert {path.stat().st_nlink for path in wal.glob("0*")} == {1}
+        with site.running("restored"):
+            assert site.sql("SELECT gid FROM pg_prepared_xacts") == "pending"
+            site.sql("COMMIT PREPARED 'pending'; SELECT count(*) FROM pending", "shop")
+        assert list(wal.glob("archive_status/00000001*.ready")) == []
+
+        options = CloneOptions("source", [], str(site.root / "spool"), repository=site.repository)
+        site.restore("clone", clone=options, point="open", stanza="staging")
+        with site.running("clone"):
+            assert site.sql("SELECT to_regclass('pending') IS NULL", "shop") == "t"

@@ -138,12 +138,7 @@ def restore_instance(
         _restore_files(context, arguments, directory, instance.data_dir)
         _write_server_config(instance)
         with ProgressFile("Replaying WAL in a temporary instance"):
-            try:
-                _start_and_recover(instance)
-            except OperationError as error:
-                if not _link_segment_of_earlier_timeline(instance, str(error)):
-                    raise
-                _start_and_recover(instance)
+            postmaster.run_recovery(instance.data_dir, lambda: _start_and_recover(instance))
         yield replace(instance, restore_seconds=time.monotonic() - begun)
     finally:
         remove_instance(directory, bin_dir)
@@ -209,21 +204,6 @@ def _start_and_recover(instance: TemporaryInstance) -> None:
         pass
     if not postmaster.read_postmaster_status(data_dir):
         raise OperationError(f"The restored server exited: {_read_log_tail(directory)}")
-
-
-def _link_segment_of_earlier_timeline(instance: TemporaryInstance, log: str) -> bool:
-    """Provide the segment that the end of recovery has missed, and return whether there was one. Raises OSError.
-
-    PostgreSQL 17.12 replays the segment of a timeline switch from the new timeline's file. If the target lies before the switch, it
-    then looks for the records of prepared transactions in the old timeline's file. Both files are the same up to the switch.
-    """
-    if not (missing := re.search(r"requested WAL segment pg_wal/(\w{8})(\w{16}) has already been removed", log)):
-        return False
-    directory, (timeline, segment) = f"{instance.data_dir}/pg_wal", missing.groups()
-    with run_as_user(USER):
-        if later := [name for name in os.listdir(directory) if name[8:] == segment and name[:8] > timeline]:
-            os.link(f"{directory}/{min(later)}", f"{directory}/{timeline}{segment}")
-    return bool(later)
 
 
 def _read_log_tail(directory: str) -> str:
