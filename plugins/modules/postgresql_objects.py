@@ -213,11 +213,13 @@ class ObjectReconciler:
         )
         planned += objects.plan_role_changes(roles, actual)
         # This comes before new roles are created, so that only users who could connect until now keep that privilege.
+        # A database that is already managed has privileges for PUBLIC only if it was recreated, or if they were granted by hand.
+        adopted = [one for one in databases if ("database", one["name"]) not in self.policy.recorded_scopes]
         self._apply_if_primary(
             session,
             "revoke database privileges from PUBLIC",
             database_privileges.STATE_QUERY,
-            database_privileges.build_public_grant_migration(databases),
+            database_privileges.build_public_grant_migration(adopted),
         )
         session.query("BEGIN")
         session.apply_changes(planned)

@@ -172,3 +172,13 @@ def test_removed_application_keeps_its_access_until_it_is_retired(server: Server
     assert server.primary.query(admitted) == 2
     server.apply([], [{"name": "shop"}])
     assert server.primary.query(admitted) == 0
+
+
+def test_undeclared_user_keeps_its_access_only_when_a_database_is_first_declared(server: Server) -> None:
+    server.reset()
+    server.primary.query("CREATE USER bob")
+    for expected in (True, False):
+        server.primary.query("DROP DATABASE IF EXISTS shop")
+        server.primary.query("CREATE DATABASE shop")
+        server.apply([{"name": "ann"}], [{"name": "shop", "owner": "ann"}])
+        assert server.primary.query("SELECT has_database_privilege('bob', 'shop', 'CONNECT')") is expected
