@@ -26,6 +26,8 @@ CONFIG = """\
 [defaults]
 inventory = inventory.yml
 forks = 20
+# Otherwise, a compromised host could override its inventory variables. Use ansible_facts.NAME in your own tasks.
+inject_facts_as_vars = False
 interpreter_python = /usr/bin/python3
 stdout_callback = holdfast.persistence.readable
 callback_result_format = yaml
@@ -41,7 +43,7 @@ pipelining = True
 INVENTORY = """\
 ---
 # Keep this file in version control, and run `ansible-playbook holdfast.persistence.site` after each change.
-# Passwords and certificates are generated in .secrets, which Git ignores. Back up that directory.
+# Passwords and certificates are kept encrypted on the hosts. Back up the vault_password_file that ansible.cfg names.
 all:
   vars:
 {user}    # The name cannot be changed after the deployment.
