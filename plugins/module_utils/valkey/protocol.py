@@ -11,6 +11,7 @@ from typing import IO, Any
 
 from ..errors import OperationError
 
+# pylint rejects this union outside an annotation, but Python 3.11 accepts it.
 Word = bytes | str | int  # pylint: disable=unsupported-binary-operation
 
 

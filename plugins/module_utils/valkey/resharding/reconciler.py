@@ -15,7 +15,7 @@ from .. import cluster_planner, cluster_state, databases, functions, slot_planne
 from ..cluster_planner import ClusterPlan, NodeStates, SlotConflictError, map_node_endpoints
 from ..cluster_state import build_migration_members, has_converged
 from ..connection import ClientPool, Endpoint
-from ..convergence import POLL_SECONDS, ConvergenceProblem, ConvergenceWaiter, build_timeout_error
+from ..convergence import POLL_SECONDS, ConvergenceWaiter
 from ..functions import PlannedLibraryLoad
 from ..membership import MembershipManager
 from ..migration import MigrationContext, MigrationResult
@@ -175,8 +175,11 @@ class ClusterReconciler:
                 return states, planner
             if not self._apply_plan(states, planner, plan):
                 return cluster_state.query_node_states(self.clients, self.endpoints), planner
-        left = f"pending steps: {', '.join(plan.format_steps(planner.names)[:5])}"
-        raise build_timeout_error(0.0, [ConvergenceProblem(self.endpoints[0], left)])
+        pending = ", ".join(plan.format_steps(planner.names)[:5])
+        raise OperationError(
+            f"The cluster did not converge after {MAX_ROUNDS} attempts. Pending steps: {pending}",
+            "Check that no other tool is changing the slots, then rerun the playbook",
+        )
 
     def _apply_plan(self, states: NodeStates, planner: TopologyPlanner, plan: ClusterPlan) -> bool:
         """Apply a plan. Return False if the time budget ran out before all slots were moved."""
