@@ -7,14 +7,14 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
 from ..errors import OperationError
-from ..postgresql.client import Connection
+from ..postgresql.client import LOCK_NOT_AVAILABLE, UNIQUE_VIOLATION, Connection
 from ..postgresql.sql import quote_identifier, quote_literal
 from . import akka, akka_sync, encryption
 from . import archive as archives
 from .akka import JournalLayout
 from .akka_export import build_last_ordering_query, read_journal_layout
 from .archive import Archive, ArchivePart
-from .database import LOCK_TIMEOUT, UNIQUE_VIOLATION, EventStoreDatabase, translate_sql_error
+from .database import EventStoreDatabase, translate_sql_error
 from .import_target import (
     APPLICATION_NAME,
     BATCH,
@@ -274,7 +274,7 @@ def _insert_batch(staged: _StagedArchive, first: int) -> None:
     remedy = (
         "The current batch was rolled back, and earlier batches are intact. Stop the actors, then retry the import."
     )
-    with translate_sql_error(LOCK_TIMEOUT, locked), translate_sql_error(UNIQUE_VIOLATION, written, remedy):
+    with translate_sql_error(LOCK_NOT_AVAILABLE, locked), translate_sql_error(UNIQUE_VIOLATION, written, remedy):
         session.execute(f"LOCK TABLE {table} IN SHARE ROW EXCLUSIVE MODE")
         if staged.desired.ordering == akka.DENSE:
             # A sequence that is behind the table would generate duplicate values.

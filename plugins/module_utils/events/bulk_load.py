@@ -6,10 +6,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from ..errors import OperationError
-from ..postgresql.client import Connection
+from ..postgresql.client import UNIQUE_VIOLATION, Connection
 from . import finalize, foreign_keys, indexes
 from .archive import ArchivePart
-from .database import UNIQUE_VIOLATION, translate_sql_error
+from .database import translate_sql_error
 from .import_target import APPLICATION_NAME, MartenImportResult, MartenImportSession
 from .marten_schema import IDENTITY, PROGRESSION
 from .workers import run_workers

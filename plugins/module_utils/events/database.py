@@ -23,8 +23,6 @@ from .compression import start_low_priority_process
 
 _LONGEST_ERROR = 1500
 _SETTINGS = {"timezone": "UTC", "intervalstyle": "iso_8601", "jit": "off"}
-# SQLSTATE codes.
-LOCK_TIMEOUT, UNIQUE_VIOLATION, PERMISSION_DENIED = "55P03", "23505", "42501"
 # COPY options for a single column as unescaped lines. Values must not contain control characters.
 AS_LINES = "FORMAT csv, QUOTE E'\\x01', DELIMITER E'\\x02'"
 

@@ -8,11 +8,11 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from ..errors import OperationError
-from ..postgresql.client import Connection
+from ..postgresql.client import LOCK_NOT_AVAILABLE, Connection
 from ..postgresql.sql import quote_identifier, quote_literal
 from . import compression, marten
 from .archive import JSON_LINES, Archive, ArchivePart
-from .database import AS_LINES, LOCK_TIMEOUT, EventStoreDatabase, translate_sql_error
+from .database import AS_LINES, EventStoreDatabase, translate_sql_error
 from .marten_schema import (
     PROGRESSION,
     StoreLayout,
@@ -145,7 +145,7 @@ class MartenImportSession:
         session.execute(f"SET LOCAL lock_timeout = '{LOCK_SECONDS}s'")
         listed = ", ".join(self.layout.qualify_table(table.name) for table in tables)
         with translate_sql_error(
-            LOCK_TIMEOUT,
+            LOCK_NOT_AVAILABLE,
             f"The import stopped between batches because another transaction held locks on the event tables for over {LOCK_SECONDS} s. "
             "The data imported so far is consistent. End that transaction, then retry the import.",
         ):
@@ -229,7 +229,7 @@ def acquire_import_lock(session: Connection, schema: str) -> None:
     # The backend of a finished or killed import can take a moment to exit.
     session.execute(f"SET lock_timeout = '{IMPORT_LOCK_SECONDS}s'")
     problem = f"Another import into schema {schema} is running. Retry when it has finished."
-    with translate_sql_error(LOCK_TIMEOUT, problem):
+    with translate_sql_error(LOCK_NOT_AVAILABLE, problem):
         session.execute(f"SELECT pg_advisory_lock(hashtext('holdfast-import'), hashtext({quote_literal(schema)}))")
     session.execute("SET lock_timeout = 0")
 

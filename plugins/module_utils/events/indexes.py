@@ -10,9 +10,9 @@ import contextlib
 from collections.abc import Iterator
 
 from ..errors import OperationError
-from ..postgresql.client import Connection
+from ..postgresql.client import INSUFFICIENT_PRIVILEGE, Connection
 from ..postgresql.sql import quote_literal
-from .database import PERMISSION_DENIED, translate_sql_error
+from .database import translate_sql_error
 from .marten_schema import StoreLayout
 
 
@@ -48,7 +48,7 @@ def drop_and_rebuild_indexes(session: Connection, layout: StoreLayout) -> Iterat
         f"rebuild_keys requires the importing user to own the tables in schema {layout.schema}. "
         "Nothing was written. Disable rebuild_keys, or set session_role to the table owner."
     )
-    with translate_sql_error(PERMISSION_DENIED, not_owner):
+    with translate_sql_error(INSUFFICIENT_PRIVILEGE, not_owner):
         for item in reversed(before):
             session.execute(item["undo"])
     yield

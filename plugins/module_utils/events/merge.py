@@ -3,8 +3,9 @@
 
 from __future__ import annotations
 
+from ..postgresql.client import UNIQUE_VIOLATION
 from . import finalize, marten, staging
-from .database import UNIQUE_VIOLATION, translate_sql_error
+from .database import translate_sql_error
 from .import_target import APPEND, MartenImportResult, MartenImportSession
 from .marten_schema import TAG_VERSIONS, find_stream_column
 

@@ -29,6 +29,9 @@ _VARIABLES = {
     "sslkey": "PGSSLKEY",
 }
 _user_lock = threading.Lock()
+# SQLSTATE codes (PostgreSQL manual, appendix A). lock_timeout and NOWAIT both raise the first.
+# Compare these rather than messages, which follow lc_messages.
+LOCK_NOT_AVAILABLE, UNIQUE_VIOLATION, INSUFFICIENT_PRIVILEGE, OBJECT_IN_USE = "55P03", "23505", "42501", "55006"
 
 
 class SqlError(OperationError):

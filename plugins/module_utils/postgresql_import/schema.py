@@ -83,7 +83,7 @@ class ImportedSchema:
 
     def _restore_once(self, entries: Sequence[str]) -> None:
         try:
-            self._target.restore_script(f"BEGIN; {self._render(entries)}\nCOMMIT;", self._record.name)
+            self._target.restore_script(f"BEGIN; {self._render(entries)}\nCOMMIT;", self._record.name, lc_messages="C")
         except OperationError as error:
             # An earlier run has committed this transaction.
             if "already exists" not in str(error):

@@ -17,7 +17,7 @@ from ...errors import OperationError
 from ...host.polling import retry
 from ...host.progress.command import run_program
 from ...postgresql import scram, unprivileged
-from ...postgresql.client import SqlClient
+from ...postgresql.client import OBJECT_IN_USE, SqlClient, SqlError
 from ...postgresql.sql import TABLE_NAME, quote_identifier, quote_literal, quote_table, split_table_name
 from ...reserved_users import RESTORER
 from ..scheduling.context import BackupContext
@@ -256,10 +256,10 @@ def swap_databases(client: SqlClient, name: str, into: str, kept: str) -> None:
     # A client can reconnect before the rename. No database lock prevents that, so terminate it on the next attempt.
     retry(
         lambda: client.execute(swap),
-        OperationError,
+        SqlError,
         SWAP_SECONDS,
         0.2,
-        lambda error: "being accessed by other users" in str(error),
+        lambda error: error.state == OBJECT_IN_USE,
     )
 
 

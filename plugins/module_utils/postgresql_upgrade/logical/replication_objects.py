@@ -9,8 +9,8 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Mapping, Sequence
 
-from ...errors import OperationError
 from ...host.polling import iterate_attempts, wait_until
+from ...postgresql.client import LOCK_NOT_AVAILABLE, SqlError
 from ...postgresql.sql import quote_literal
 from .. import queries as common_queries
 from ..server import PostgresServer
@@ -125,6 +125,6 @@ def retry_after_lock_timeout(action: Callable[[], object]) -> None:
         try:
             action()
             return
-        except OperationError as error:
-            if "lock timeout" not in str(error) or is_last:
+        except SqlError as error:
+            if error.state != LOCK_NOT_AVAILABLE or is_last:
                 raise

@@ -19,7 +19,7 @@ from ...formatting import format_count, format_duration, format_size
 from ...host.polling import Deadline, ProgressDeadline, iterate_attempts
 from ...host.progress.estimate import BYTES
 from ...host.progress.progress_file import ProgressFile
-from ...postgresql.client import Connection, SqlError
+from ...postgresql.client import LOCK_NOT_AVAILABLE, Connection, SqlError
 from ...postgresql.major_versions import Behavior
 from ...postgresql.sql import quote_literal
 from . import queries
@@ -30,7 +30,6 @@ from .row_comparison import Table
 # 64 MiB. A larger table is locked at once, because reading it twice would cost more than the lock.
 CHUNK_PAGES = 8192
 PAGE_BYTES = 8192
-_LOCK_NOT_AVAILABLE = "55P03"
 # The settings that affect how values are printed, in addition to the session's.
 _BEGIN = """BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY;
 SET LOCAL datestyle = 'ISO,YMD'; SET LOCAL timezone = 'UTC'; SET LOCAL lc_monetary = 'C'"""
@@ -154,7 +153,7 @@ class TableComparison:
                 _take_snapshot(self._source, table, "NOWAIT")
                 return position
             except SqlError as error:
-                if error.state != _LOCK_NOT_AVAILABLE:
+                if error.state != LOCK_NOT_AVAILABLE:
                     raise
             for connection in (locker, self._source):
                 connection.execute("ROLLBACK")
