@@ -15,7 +15,7 @@
     __action: roll
 
 - name: Run the failover drill
-  hosts: "{{ ['postgresql', 'valkey', 'balancer', 'etcd'] | select('in', groups) | join(':') }}"
+  hosts: "{{ ['postgresql', 'valkey', 'balancer', 'etcd'] | select('in', groups) | join(':') or 'nobody' }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true

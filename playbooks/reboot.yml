@@ -15,7 +15,7 @@
     __action: roll
 
 - name: Reboot all hosts except the primary
-  hosts: &hosts "{{ ['etcd', 'postgresql', 'balancer', 'valkey', 'backup', 'monitoring'] | select('in', groups) | join(':') }}"
+  hosts: &hosts "{{ ['etcd', 'postgresql', 'balancer', 'valkey', 'backup', 'monitoring'] | select('in', groups) | join(':') or 'nobody' }}"
   gather_facts: false
   strategy: ansible.builtin.linear
   become: true
