@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 namespace: holdfast
 name: persistence
-version: 0.3.0
+version: 0.4.0
 readme: README.md
 authors:
   - The holdfast.persistence authors
@@ -11,8 +11,8 @@ description: >-
 license_file: LICENSE
 tags: [postgresql, patroni, etcd, pgbouncer, haproxy, valkey, cluster, database, infrastructure]
 dependencies: {}
-# The project has no public repository yet. ansible-lint requires the key.
-repository: ""
+# A reserved domain (RFC 2606), because Galaxy requires a URL and the project has no public repository yet.
+repository: https://example.org/holdfast/persistence
 # Exclude development files and hidden files, which include inventory secrets.
 build_ignore:
   - ".*"

@@ -17,9 +17,9 @@ dependencies:
   system: [git-core]
   galaxy:
     collections:
-      - {name: holdfast-persistence-0.3.0.tar.gz, type: file}
+      - {name: holdfast-persistence-0.4.0.tar.gz, type: file}
 additional_build_files:
-  - {src: holdfast-persistence-0.3.0.tar.gz, dest: collections}
+  - {src: holdfast-persistence-0.4.0.tar.gz, dest: collections}
 additional_build_steps:
   prepend_galaxy:
     - COPY _build/collections /build
