@@ -1332,12 +1332,6 @@ releases:
   0.3.0:
     changes:
       breaking_changes:
-        - Restores and upgrades - the ``back`` action is now ``rollback``, and
-          ``upgrade_way`` is now ``upgrade_method``.
-        - pgbouncer_pool - three ``reason`` values were renamed to ``requested``,
-          ``timeout`` and ``not paused``.
-        - Event store imports return ``conflicts`` instead of ``skipped``, and
-          ``valkey_meet`` returns ``unreachable_nodes`` instead of ``unreachable``.
         - A restore cannot be rolled back after clients have been admitted. Complete
           any restore before upgrading.
         - Backup jobs, rather than ``pgbackrest backup``, now expire backups.
@@ -1347,35 +1341,36 @@ releases:
           ``patroni_extensions_extra``.
         - Declared users and databases lose undeclared privileges. Existing clusters
           require ``confirm_revoke`` first.
+        - Event store imports return ``conflicts`` instead of ``skipped``, and ``valkey_meet``
+          returns ``unreachable_nodes`` instead of ``unreachable``.
         - In-place major upgrades require a recent successful rehearsal.
         - Internal modules, filters and derived variables are now private or have
           been removed.
-        - Messages, task names and text output have been reworded. Rule
-          IDs and metric names are unchanged.
+        - Messages, task names and text output have been reworded. Rule IDs and metric
+          names are unchanged.
         - Playbooks that make changes fail if an unlisted host is unreachable. Cluster-wide
           operations reject ``--limit``.
         - Replace ``switchover_ignored_balancers`` with ``cluster_hosts_down``, and
           ``pgbackrest_adopt`` with ``confirm_new_cluster``.
         - Replicas enable ``hot_standby_feedback``, and lose their client connections
           if they lag by more than 15 seconds.
+        - Restores and upgrades - the ``back`` action is now ``rollback``, and ``upgrade_way``
+          is now ``upgrade_method``.
         - The Valkey user names ``sentinel`` and ``sentinel_check`` are reserved.
         - ansible-core 2.19 or later is required. ``requirements.txt`` no longer installs
           ``jmespath``, ``psycopg`` or ``valkey``.
+        - pgbouncer_pool - three ``reason`` values were renamed to ``requested``,
+          ``timeout`` and ``not paused``.
       bugfixes:
-        - upgrade_postgresql.yml - a rerun resumes pools that an interrupted run left
-          paused, using the new ``keep_manual_pause`` option of ``pgbouncer_pool``.
-        - Power failures - etcd and PostgreSQL now start after a package installation was
-          interrupted.
-        - Backups - preflight rejects incomplete or duplicate ``backup_offsite``
-          targets.
         - Backups - a scheduled event archive can cover more than 64 days.
-        - Event stores - an Akka.NET import with ``on_conflict=skip`` skipped only the
-          first 1,000 conflicting actors and appended events to the others. Check mode
-          now detects ``ordering`` values that are in use.
         - Backups - one failing repository, dump or host no longer blocks the others.
+        - Backups - preflight rejects incomplete or duplicate ``backup_offsite`` targets.
         - Boot - do not start services without their data mounts, and tolerate IP
           addresses that are assigned late.
         - Controller - support ansible-core 2.22, and hold the run lock across reboots.
+        - Event stores - an Akka.NET import with ``on_conflict=skip`` skipped only
+          the first 1,000 conflicting actors and appended events to the others. Check
+          mode now detects ``ordering`` values that are in use.
         - Failover - an unreachable backup host no longer delays a promotion, and
           a missing watchdog device is detected before deployment.
         - Load balancers - adding a balancer no longer moves the virtual IP, and renewing
@@ -1386,6 +1381,8 @@ releases:
           Valkey exporter authentication on Debian 12.
         - PostgreSQL - ``patroni_parameters`` now overrides computed parameters, and
           ``adopt.yml`` works for a new cluster.
+        - Power failures - etcd and PostgreSQL now start after a package installation
+          was interrupted.
         - Power failures - prevent the loss of newly generated secrets and Valkey's
           ``nodes.conf``, and recover from a truncated AOF or a partial replica.
         - Restores - fix ``restore_type=backup``, and logical restores of database
@@ -1396,6 +1393,8 @@ releases:
         - Valkey - fix atomic slot migration on version 9, the resumption of interrupted
           resharding, and the repair of modified ACLs.
         - Valkey - modules and helper services now trust only the configured CA.
+        - upgrade_postgresql.yml - a rerun resumes pools that an interrupted run left
+          paused, using the new ``keep_manual_pause`` option of ``pgbouncer_pool``.
       deprecated_features:
         - The variables ``site_all_tiers`` and ``site_all_tiers_after`` have no effect.
       known_issues:
@@ -1460,3 +1459,167 @@ releases:
           name: readable
           namespace: null
     release_date: '2027-01-02'
+  0.4.0:
+    changes:
+      breaking_changes:
+        - A Valkey primary hands over to a running replica on every restart.
+        - A ``backup_offsite`` prefix belongs to one cluster, and ``locked`` is verified
+          on S3.
+        - A cluster that has a repository but no backup host runs the weekly restore
+          drill on its first PostgreSQL host.
+        - A job's ``timeout`` limits the time without progress instead of the run
+          time, and defaults to two hours.
+        - A primary whose VM or network stalls for more than 3 seconds fails over.
+          Raise ``patroni_primary_lease`` if such pauses are routine.
+        - A restore whose data clients may have changed is resumed only with ``restore_unfinished=resume``.
+        - Certificates are valid for as long as their CA by default, and ``site.yml``
+          reissues shorter ones.
+        - Event imports take the run lock.
+        - Every playbook needs the passphrase of the secret store. The first run imports
+          and deletes the files in ``cluster_secrets_dir``.
+        - Members that missed a restore are recorded in etcd. Rebuild such members
+          before you upgrade the collection.
+        - Preflight rejects a ``disk`` repository if there is a dedicated backup host,
+          which never backed up to it.
+        - Preflight rejects names, passwords and paths that do not match their grammar,
+          addresses that are in use, and configurations that serve something else.
+        - Some variables, playbooks, module options, return values, rules and alerts
+          have been renamed. An old variable name is an error that reports the new
+          one.
+        - The ``readable`` callback prints one line per stage, the changes and a summary.
+        - The event store and PgBouncer modules and ``pgbackrest_stanza`` require
+          psycopg2 or psycopg 3 on the host. The roles install it.
+        - Transaction pools close ``WITH HOLD`` cursors after each transaction, and
+          the Kubernetes poolers apply ``pgbouncer_isolation``.
+        - Values in ``etcd_extra_environment`` are quoted for systemd.
+        - '``check.yml`` fails if a member lacks a file that the primary''s data needs,
+          and such a member is not promoted.'
+        - '``clone_sql`` runs as the database''s owner unless the entry has a ``role``,
+          and probes run read-only. The user name ``holdfast_limited`` is reserved.'
+        - '``restore_kind=globals`` overwrites existing roles only with ``restore_replace=true``,
+          and never those in the inventory.'
+        - patroni_cluster_info - the wait for a copy is extended with ``unit`` instead
+          of ``monitor_password``.
+        - pgbouncer_info, pgbouncer_pool - ``socket`` must lead to a socket named
+          ``.s.PGSQL.PORT``.
+      bugfixes:
+        - Backups - a cluster no longer archives to, prunes or deletes a destination
+          that another cluster uses.
+        - Backups - a failed job or drill, or an overdue backup, is no longer hidden
+          by a success elsewhere.
+        - Backups - a passphrase that cannot open the existing backups is never deployed.
+        - Backups - drills, listings and progress reports work with 100,000 tables.
+        - Backups - pruning no longer fails on a locked bucket, or erases the history
+          of a versioned one.
+        - Backups - restore to a target at which a prepared transaction was open shortly
+          before a failover.
+        - Kubernetes - the manifests can be generated without hosts, and updated after
+          a change of the image or the storage size.
+        - Load balancers - a partitioned host gives up the virtual IP, and connections
+          wait instead of reaching a server that is frozen or recovering.
+        - Monitoring - playbooks suppress only the alerts for the services that they
+          are disrupting.
+        - Operations - ``remove_node.yml`` and ``replace_node.yml`` no longer skip
+          their safety checks with ``--limit``.
+        - Operations - all playbooks that stop, restart or promote a member check
+          the same preconditions.
+        - Operations - copies, WAL replay, crash recovery, shutdowns and Valkey synchronization
+          no longer time out while they are making progress.
+        - Operations - names and passwords with spaces, quotes, dots or non-ASCII
+          characters are quoted correctly.
+        - Operations - playbooks no longer modify a host of another cluster with the
+          same name, or delete services that the collection has not configured.
+        - Operations - the run lock is no longer taken over by a container with the
+          same host name, and a run that loses it stops.
+        - PostgreSQL - a member with outdated data no longer becomes primary, and
+          empty members no longer create a new cluster while another may hold the
+          data.
+        - PostgreSQL - a small change in a host's memory no longer requires a restart,
+          and invalidated replication slots of members are recreated.
+        - PostgreSQL - an interrupted major upgrade or rollback can be resumed at
+          every step. Some reruns deleted data or lost acknowledged writes.
+        - Valkey - a primary whose files were deleted, truncated or reverted no longer
+          erases its replicas after a quick restart.
+        - Valkey - repeating or rolling back a restore no longer loads the wrong backup,
+          or deletes data that has no backup.
+      known_issues:
+        - The Kubernetes manifests are experimental and have never run with the operator.
+          Ubuntu and the PGDG repository are untested.
+      major_changes:
+        - Backups - ``find_changes.yml`` lists the drops, truncations and mass changes
+          in the WAL, each with the command that undoes it.
+        - Backups - ``restore_repository_time`` uses a versioned bucket as it was
+          before an attack, and the backup host keeps a copy that only root can change.
+        - Failover - a primary whose host crashes, freezes or is partitioned is replaced
+          within seconds. ``failover_drill.yml`` measures this on your hosts.
+        - Imports - ``import_postgresql.yml`` imports a database from PostgreSQL 13
+          or later while it is in use, and compares every row before the cutover.
+        - Imports - ``import_valkey.yml`` imports the keys of a running Redis 6 to
+          8 or Valkey into either Valkey mode.
+        - Operations - clusters of one or two hosts are supported, and grow to three
+          without downtime. ``init.yml`` writes the inventory.
+        - Operations - restores, clones, backups, drills and major upgrades continue
+          if the controller is lost. A rerun waits for them, and ``cancel.yml`` stops
+          them.
+        - Secrets - an encrypted store on the hosts and with the backups lets any
+          controller that has its passphrase run any playbook.
+      minor_changes:
+        - Backups - by default, a repository can restore the last 30 days as long
+          as its disk has space.
+        - Backups - disaster recovery starts archiving, monitoring and Valkey before
+          it waits for the replicas, which can restore in parallel with the primary.
+        - Backups - support SFTP servers as repositories and off-site targets, and
+          choose the number of pgBackRest processes from the cores.
+        - Event stores - import exports in ``jsonl`` format, except those of release
+          0.3.
+        - Kubernetes - back up Valkey with a CronJob.
+        - Monitoring - report unfinished operations, stalled imports, unlocked backups,
+          expiring passwords, old data, and slots that could fill the disk.
+        - Operations - ``site.yml``, ``status.yml``, ``check.yml`` and ``switchover.yml``
+          are faster, and ``status.yml`` shows the last five runs.
+        - PgBouncer - ``pgbouncer_processes`` runs several processes on each load
+          balancer.
+        - PostgreSQL - reserve huge pages on members with at least 8 GB of ``shared_buffers``.
+        - PostgreSQL - support version 19, as tested with its first release candidate.
+        - PostgreSQL - with ``upgrade_reverse``, a logical upgrade can be rolled back
+          without losing the writes since the cutover.
+        - Secrets - ``site.yml`` applies a password that changes in the inventory
+          as a rotation.
+        - The collection no longer depends on ``community.postgresql``. An ``ansible-builder``
+          definition and a guide cover AWX and CI pipelines.
+      release_summary: This release supports clusters from one host upward, imports
+        data while it is in use, fails over within seconds, and finds and undoes mistakes.
+        The controller no longer holds state, and long operations survive its loss.
+        Read the porting guide, ``docs/porting.md``, before upgrading from 0.3.0.
+      removed_features:
+        - The ``keys`` result of ``valkey_cluster_info``, and the British spelling
+          of ``holdfast-backup catalog``.
+        - The variables ``site_all_tiers``, ``site_all_tiers_after`` and ``tls_rotation_step``.
+        - Upgrades from 0.1 and 0.2, including the single generated CA and the ``legacy``
+          tuning profile. Run release 0.3 first.
+        - '``export_inventory.yml``. To migrate an existing Patroni cluster, deploy
+          a standby cluster and promote it.'
+        - '``recovery_kit.yml``, the ``recovery_kit_current`` rule and ``HOLDFAST_CA_PASSPHRASE``,
+          which the secret store replaces.'
+      security_fixes:
+        - A clone's SQL no longer has the source's repository credentials in its environment,
+          and masked values no longer remain in statistics or logs.
+        - A compromised host can no longer request files from the controller, or create
+          files outside the secrets directory.
+        - A database's owner can no longer have code run as the superuser through
+          settings, names, triggers, checks or index expressions.
+        - The sample ``ansible.cfg`` sets ``inject_facts_as_vars = False``, so that
+          a compromised host cannot override its inventory variables.
+        - Users outside the inventory no longer keep access to a declared database
+          that was recreated by hand.
+        - Users that were locked or removed after the recovery target can no longer
+          log in to the restored cluster.
+        - '``check.yml`` no longer lets one application''s code run as another application
+          in a shared database.'
+    fragments:
+      - 0.4.0.yml
+    modules:
+      - description: Reclaim space in an etcd cluster that has reached its quota.
+        name: etcd_defragment
+        namespace: ''
+    release_date: '2027-01-08'
