@@ -1,16 +1,21 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The collection passes ansible-test sanity."""
+"""The collection passes ansible-test sanity, and the checks of Ansible Galaxy."""
 
 from __future__ import annotations
 
 import os
 import subprocess
+import sys
+from pathlib import Path
 
 import pytest
 from support import BIN, ROOT, changes
+from support.downloads import download
 
 # These check each Python file by itself, and take nine tenths of the time. pylint alone takes two thirds.
 PER_FILE = ("compile", "import", "pep8", "pylint")
+# It limits the versions of attrs and ansible-lint, so it gets a virtual environment of its own.
+IMPORTER = "galaxy-importer==0.4.45"
 
 
 def run_sanity(*arguments: str) -> int:
@@ -31,3 +36,24 @@ def test_changed_files_pass(pytestconfig: pytest.Config) -> None:
 
 def test_all_files_pass() -> None:
     assert run_sanity() == 0
+
+
+def test_galaxy_imports_the_tarball_without_a_warning(tmp_path: Path) -> None:
+    programs = tmp_path / "venv/bin"
+    subprocess.run([sys.executable, "-m", "venv", programs.parent], check=True)
+    download([str(programs / "pip"), "install", "--quiet", IMPORTER])
+    subprocess.run([BIN / "ansible-galaxy", "collection", "build", f"--output-path={tmp_path}", ROOT], check=True)
+    (tarball,) = tmp_path.glob("*.tar.gz")
+    # Galaxy has no inventory and no configuration.
+    inherited = {name: value for name, value in os.environ.items() if not name.startswith("ANSIBLE_")}
+    done = subprocess.run(
+        [programs / "python", "-m", "galaxy_importer.main", tarball],
+        cwd=tmp_path,
+        env={**inherited, "PATH": f"{programs}:{os.environ['PATH']}"},
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+        check=False,
+    )
+    assert (done.returncode, "completed successfully" in done.stdout) == (0, True), done.stdout
+    assert [line for line in done.stdout.splitlines() if line.startswith(("WARNING", "ERROR"))] == []
