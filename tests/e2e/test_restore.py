@@ -15,7 +15,7 @@ from support.backups import REPOSITORY
 from support.lab import Lab, eventually
 from support.ledger import Ledger
 from support.playbook import KILLS, PlaybookRun, create_seeded_random
-from support.snapshots import POSTGRESQL, wait_until_booted
+from support.snapshots import POSTGRESQL, wait_until_booted, wait_until_healthy
 
 DATA = "/var/lib/postgresql/17/lab"
 # The complete command line of a running module.
@@ -197,6 +197,31 @@ def test_restore_to_a_name_while_a_host_is_down(lab: Lab) -> None:
     lab.play("site", "--tags", "patroni", "--limit", dead)
     assert_rows(lab, "before")
     assert lab.play("site", "--tags", "patroni").changes == {}
+
+
+@pytest.mark.snapshot(POSTGRESQL)
+def test_restore_to_a_prepared_transaction_just_before_a_failover(lab: Lab) -> None:
+    settings: dict[str, Any] = {"patroni_parameters": {"max_prepared_transactions": 1, "archive_timeout": "1h"}}
+    lab.play("site", "--tags=patroni", **settings)
+    lab.play("update", "--tags=patroni", **settings)
+    lab.sql("CREATE TABLE marks (name text)", "orderdb")
+    back_up(lab)
+    lab.sql(
+        TARGETS["name"].format(insert="BEGIN; INSERT INTO marks VALUES ('before'); PREPARE TRANSACTION 'one'"),
+        "orderdb",
+    )
+    lab.sql("ROLLBACK PREPARED 'one'", "orderdb")
+    former = lab.leader()
+    subprocess.run(["docker", "restart", "--signal=KILL", f"{lab.name}-{former}"], check=True)
+    wait_until_healthy(lab)
+    restore(lab, restore_type="name", restore_target="point", **settings)
+    log = lab.hosts[lab.leader()].check_output("cat /var/lib/holdfast/*/trial/postgresql.log")
+    assert "has already been removed" in log, "the failover was not in the segment of the target"
+    lab.wait_for_replicas()
+    lab.play("switchover", **settings)
+    lab.sql("COMMIT PREPARED 'one'", "orderdb")
+    assert_rows(lab, "before")
+    assert_recoverable(lab)
 
 
 @pytest.mark.snapshot(POSTGRESQL)
