@@ -4,10 +4,14 @@
 from __future__ import annotations
 
 import json
+import os
+import threading
 from pathlib import Path
 from typing import Any
 
 import pytest
+from ansible_collections.holdfast.persistence.plugins.module_utils.monitoring.status.queries import run_queries
+from support.servers.archived_cluster import run_archived_cluster
 from support.servers.etcd_servers import EtcdCluster
 from support.servers.ports import free_ports
 from support.servers.run_module import fail_module, run_module
@@ -56,3 +60,15 @@ def test_failed_query_does_not_affect_the_others(tmp_path: Path) -> None:
 def test_invalid_options_are_rejected() -> None:
     asked = {"haproxy": {"candidates": [{}], "options": {"sockets": "/run/haproxy/admin.sock"}}}
     assert "sockets" in fail_module("_status", {"questions": json.dumps(asked)})
+
+
+def test_backup_query_changes_the_user_only_while_no_other_query_runs(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """All threads share the effective user, so another query could not delete its own temporary files."""
+    callers, change_user = set(), os.seteuid
+    with run_archived_cluster() as cluster:
+        (config := tmp_path / "backup.json").write_text(json.dumps(cluster.context.config))
+        monkeypatch.setattr(os, "seteuid", lambda uid: (callers.add(threading.current_thread()), change_user(uid)))
+        answer = run_queries({"backup": {"options": {"config": str(config)}, "candidates": [{}]}})["backup"]
+    assert (answer["errors"], callers) == ([], {threading.main_thread()})

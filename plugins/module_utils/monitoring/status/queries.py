@@ -91,7 +91,7 @@ def _build_backup_query() -> StatusQuery:
         unfinished = map(finding_to_dict, unfinished_operations.check_valkey_restore_finished(record))
         return {**report, "findings": [*report["findings"], *unfinished]}
 
-    return StatusQuery(execute, {"config": {"type": "path", "default": context.CONFIG}})
+    return StatusQuery(execute, {"config": {"type": "path", "default": context.CONFIG}}, is_exclusive=True)
 
 
 def _build_destinations_query() -> StatusQuery:
