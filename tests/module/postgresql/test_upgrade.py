@@ -289,7 +289,10 @@ def test_rehearsal_supports_an_external_configuration_file(members: list[Member]
 
 
 @pytest.mark.e2e_full
-@pytest.mark.parametrize(("step", "program"), [("stop", "checkpointer"), ("upgrade", "pg_restore")])
+# The name of pg_restore would also match pg_upgrade's initial check of its version.
+@pytest.mark.parametrize(
+    ("step", "program"), [("stop", "checkpointer"), ("upgrade", "--exit-on-error")], ids=["stop", "upgrade"]
+)
 @pytest.mark.parametrize("is_stalled", [False, True], ids=["slow", "stalled"])
 def test_step_times_out_only_without_progress(members: list[Member], step: str, program: str, is_stalled: bool) -> None:
     primary, timeout = members[0], 4
@@ -317,8 +320,9 @@ def test_step_times_out_only_without_progress(members: list[Member], step: str, 
                 problem = str(error)
         print(f"The step failed after {time.monotonic() - started:.0f} s: {problem}")
         assert "made no progress for 4 s" in problem
+        assert ("step 'stop'" if step == "stop" else "stopped at: Restoring database schemas") in problem
         return
-    with slow_down(select, 0.003 if step == "stop" else 0.01, 11 * timeout, period=1):
+    with slow_down(select, 0.003, 11 * timeout, period=1):
         assert not primary.step(step, stall_timeout=timeout).get("problem")
     print(f"The step took {(seconds := time.monotonic() - started):.0f} s")
     assert seconds > 10 * timeout
