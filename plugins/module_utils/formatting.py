@@ -42,3 +42,9 @@ def list_unaccepted_obstacles(obstacles: Iterable[tuple[str, str]], accepted: Co
     """
     unaccepted = ((name, message) for name, message in obstacles if name not in accepted)
     return [f"{message}, or add {name} to import_accept." if name else f"{message}." for name, message in unaccepted]
+
+
+def shorten_error(error: object) -> str:
+    """Return an error as one line of at most 600 characters. The middle is omitted, because a quoted log ends with the cause."""
+    text = " ".join(str(error).split())
+    return text if len(text) <= 600 else f"{text[:200]} ... {text[-395:]}"

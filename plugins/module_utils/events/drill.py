@@ -20,6 +20,7 @@ from ..backup.storage import backup_catalog, clock, service_user, store
 from ..backup.storage import manifest as manifests
 from ..backup.storage.verification import DrillCheck
 from ..errors import OperationError
+from ..formatting import shorten_error
 from ..host.files.privileges import run_as_user
 from ..host.progress.command import run_program
 from ..postgresql.client import SqlClient
@@ -71,7 +72,7 @@ def _verify_archive(context: BackupContext, label: str) -> DrillResult:
             ) as database:
                 checks, rto = load_and_verify_archive(database, archive, path)
     except OperationError as error:
-        checks = [DrillCheck("restore", False, str(error)[:400])]
+        checks = [DrillCheck("restore", False, shorten_error(error))]
     return DrillResult(archives.ENGINE, label, "local", tuple(checks), rto, rpo)
 
 

@@ -6,6 +6,7 @@ from __future__ import annotations
 import json
 import os
 import shlex
+import shutil
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -107,6 +108,19 @@ def test_drill_verifies_the_backup_created_by_the_job(program: BackupCommand, ki
     assert program.valkey()["proved"]["label"] == label
     assert read_drill_failed_metric(program) == "0"
     assert list_leftover_server_dirs(str(program.backups / "valkey" / label)) == []
+
+
+def test_drill_reports_the_end_of_a_long_server_log(
+    program: BackupCommand, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    assert program.job("valkey")[0] == 0
+    server, real = tmp_path / "valkey-server", shutil.which("valkey-server", path=program._path)
+    log = f"{'A harmless warning. ' * 50}\nThe cause."
+    server.write_text(f'#!/bin/sh\n[ "$1" = --version ] && exec {real} --version\necho "{log}"\nexit 1\n')
+    server.chmod(0o755)
+    monkeypatch.setattr(program, "_path", f"{tmp_path}:{program._path}")
+    status, text = program.job("drill", engines=["valkey"])
+    assert (status, "did not start" in text, "The cause." in text) == (1, True, True), text
 
 
 def test_corrupt_backup_is_reported_by_drill_catalog_and_metric(program: BackupCommand) -> None:

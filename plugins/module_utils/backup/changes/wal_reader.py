@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from ...errors import OperationError
+from ...formatting import shorten_error
 from ...host.files.privileges import run_as_user
 from ...host.process import ChildProcess, require_pipe
 from ...pgbackrest import repository, timelines
@@ -230,7 +231,7 @@ class WalReader(WalHistory):
             process = next(others, None)
         name = timelines.format_segment_name(self._find_timeline(segment), segment)
         if error:
-            self.warnings.append(f"Cannot fetch {name} from the archive: {' '.join(error.split())[:300]}.")
+            self.warnings.append(f"Cannot fetch {name} from the archive: {shorten_error(error)}.")
         size = min(SEGMENT_BYTES, self._end - segment * SEGMENT_BYTES)
         content = self._read_member_file(name, size, segment * SEGMENT_BYTES + size)
         self._unarchived[segment] = bool(content)

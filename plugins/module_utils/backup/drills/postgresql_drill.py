@@ -7,6 +7,7 @@ import os
 from collections.abc import Sequence
 
 from ...errors import OperationError
+from ...formatting import shorten_error
 from ...host.progress.stall import UNLIMITED_PG_CTL_WAIT
 from ...pgbackrest import recovery
 from ...pgbackrest.repository import find_newest_backup
@@ -43,7 +44,7 @@ def run_drill(context: BackupContext, job: BackupJob) -> list[DrillResult]:
             )
             checks, rto, rpo = _restore_and_verify_backup(context, job, plan.arguments, begin)
         except OperationError as error:
-            checks, rto, rpo = (DrillCheck("restore", False, str(error)[:400]),), None, None
+            checks, rto, rpo = (DrillCheck("restore", False, shorten_error(error)),), None, None
         results.append(DrillResult(ENGINE, item.label if item else "", repository["name"], checks, rto, rpo))
     return results
 
@@ -75,7 +76,7 @@ def _run_amcheck(server: temporary_instance.TemporaryInstance) -> DrillCheck:
     try:
         server.run_program("pg_amcheck", *arguments, progress="Checking all tables and indexes")
     except OperationError as error:
-        return DrillCheck("pg_amcheck", False, str(error)[:400])
+        return DrillCheck("pg_amcheck", False, shorten_error(error))
     return DrillCheck("pg_amcheck", True, "every table and index")
 
 
@@ -88,6 +89,6 @@ def _verify_checksums(server: temporary_instance.TemporaryInstance) -> DrillChec
             "pg_checksums", "--check", "--progress", data, progress="Verifying page checksums"
         )
     except OperationError as error:
-        return DrillCheck("pg_checksums", False, str(error)[:400])
+        return DrillCheck("pg_checksums", False, shorten_error(error))
     blocks = [line.strip() for line in reported.splitlines() if "locks scanned" in line]
     return DrillCheck("pg_checksums", True, "; ".join(blocks))

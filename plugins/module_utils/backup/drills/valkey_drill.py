@@ -10,6 +10,7 @@ import time
 from typing import Any
 
 from ...errors import OperationError
+from ...formatting import shorten_error
 from ...valkey import key_reader
 from ...valkey.connection import ConnectionOptions, ValkeyError
 from ..scheduling.context import BackupContext
@@ -52,7 +53,7 @@ def _verify_offsite_copy(context: BackupContext, target: offsite.OffsiteTarget) 
             store.inspect_backup(directory, backup_planning.ENGINE, label), target.name, time.monotonic() - started
         )
     except OperationError as error:
-        failure = DrillCheck(f"download from {target.name}", False, str(error)[:400])
+        failure = DrillCheck(f"download from {target.name}", False, shorten_error(error))
         return DrillResult(backup_planning.ENGINE, label, target.name, (failure,), None, None)
     finally:
         shutil.rmtree(directory, ignore_errors=True)
@@ -78,7 +79,7 @@ def _load_and_verify_backup(backup: store.StoredBackup, repository: str, rto: fl
             finally:
                 source.stop()
     except (OperationError, ValkeyError) as error:
-        checks.append(DrillCheck("load", False, str(error)[:400]))
+        checks.append(DrillCheck("load", False, shorten_error(error)))
         return DrillResult(backup_planning.ENGINE, backup.label, repository, tuple(checks), None, rpo)
     return DrillResult(backup_planning.ENGINE, backup.label, repository, tuple(checks), rto, rpo)
 

@@ -7,6 +7,7 @@ Recovery, pg_amcheck and pg_checksums all succeed without an extension's files. 
 from __future__ import annotations
 
 from ...errors import OperationError
+from ...formatting import shorten_error
 from ...postgresql import unprivileged
 from ..storage.verification import DrillCheck
 from .temporary_instance import TemporaryInstance
@@ -52,5 +53,5 @@ def check_extensions(server: TemporaryInstance, database: str) -> list[DrillChec
                 unprivileged.query_read_only(server.client, script, database, f"c.oid IN ({', '.join(tables)})", role)
             checks.append(DrillCheck(name, True, f"read {len(queries)} columns and tables"))
         except OperationError as error:
-            checks.append(DrillCheck(name, False, f"{str(error)[:300]}. {_REMEDY}"))
+            checks.append(DrillCheck(name, False, f"{shorten_error(error)}. {_REMEDY}"))
     return checks

@@ -16,6 +16,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from ...errors import OperationError
+from ...formatting import shorten_error
 from ...host.files.content import read_text, replace_file
 from ...host.files.privileges import run_as_user
 from ...host.progress.command import run_program
@@ -232,5 +233,5 @@ def run_probe_query(instance: TemporaryInstance, probe: Mapping[str, str]) -> Dr
     try:
         answer = unprivileged.query_read_only(instance.client, probe["query"], probe.get("database", "postgres"))
     except OperationError as error:
-        return DrillCheck(name, False, str(error)[:400])
+        return DrillCheck(name, False, shorten_error(error))
     return DrillCheck(name, answer == "t", answer[:200])

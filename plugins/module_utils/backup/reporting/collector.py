@@ -12,7 +12,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from ...errors import OperationError
-from ...formatting import format_size
+from ...formatting import format_size, shorten_error
 from ...health import Finding
 from ...host.polling import sleep
 from ...host.progress.command import run_program
@@ -274,7 +274,7 @@ def check_backup_health(
 def _check_repositories(snapshot: CatalogSnapshot, *, is_backup_running: bool) -> Iterator[Finding]:
     for name, problem in sorted(snapshot.repositories.items()):
         if problem:
-            actual = " ".join(problem.split())[:400]
+            actual = shorten_error(problem)
             remedy = "Check that the repository is reachable and that its credentials and passphrase are correct."
             yield Finding("backup_repository_unreachable", "critical", name, actual, "a readable repository", remedy)
     for fault in snapshot.verification_errors:
@@ -321,7 +321,7 @@ def _check_job_health(job: Mapping[str, Any], moment: float) -> Iterator[Finding
         remedy = f"Start the job with {start}. A missed first run is not retried."
         yield Finding("backup_job_never_ran", "warning", name, actual, "the job runs on schedule", remedy)
     elif (outcome := select_last_finished_run(last)) and not outcome.get("ok"):
-        actual, remedy = " ".join(str(outcome.get("message", "")).split())[:400], f"Fix the cause, then run {start}."
+        actual, remedy = shorten_error(outcome.get("message", "")), f"Fix the cause, then run {start}."
         if job.get("kind") == "lock":
             # The backups themselves are at risk.
             yield Finding("backup_unlocked", "critical", name, actual, "a successful run", remedy)
