@@ -27,7 +27,9 @@ def test_host_tests_failover_search_and_restore(lab: Lab) -> None:
 
     former = lab.leader()
     with Ledger.reconnecting(lab) as ledger:
-        subprocess.run(["docker", "restart", "--signal=KILL", f"{lab.name}-{former}"], check=True)
+        # Docker 20.10 ignores the signal of `docker restart`, and shuts the host down cleanly.
+        for action in ("kill", "start"):
+            subprocess.run(["docker", action, f"{lab.name}-{former}"], check=True)
         wait_until_healthy(lab)
     assert (lab.leader() != former, ledger.lost()) == (True, [])
 

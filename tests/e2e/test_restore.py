@@ -212,7 +212,9 @@ def test_restore_to_a_prepared_transaction_just_before_a_failover(lab: Lab) -> N
     )
     lab.sql("ROLLBACK PREPARED 'one'", "orderdb")
     former = lab.leader()
-    subprocess.run(["docker", "restart", "--signal=KILL", f"{lab.name}-{former}"], check=True)
+    # Docker 20.10 ignores the signal of `docker restart`, and shuts the host down cleanly.
+    for action in ("kill", "start"):
+        subprocess.run(["docker", action, f"{lab.name}-{former}"], check=True)
     wait_until_healthy(lab)
     restore(lab, restore_type="name", restore_target="point", **settings)
     log = lab.hosts[lab.leader()].check_output("cat /var/lib/holdfast/*/trial/postgresql.log")
