@@ -12,6 +12,7 @@ import psycopg
 import pytest
 from support import backups, restore_model, workload
 from support.backups import REPOSITORY
+from support.disks import power_off, power_on
 from support.lab import Lab, eventually
 from support.ledger import Ledger
 from support.playbook import KILLS, PlaybookRun, create_seeded_random
@@ -212,9 +213,8 @@ def test_restore_to_a_prepared_transaction_just_before_a_failover(lab: Lab) -> N
     )
     lab.sql("ROLLBACK PREPARED 'one'", "orderdb")
     former = lab.leader()
-    # Docker 20.10 ignores the signal of `docker restart`, and shuts the host down cleanly.
-    for action in ("kill", "start"):
-        subprocess.run(["docker", action, f"{lab.name}-{former}"], check=True)
+    power_off(lab.name, [former])
+    power_on(lab.name, [former])
     wait_until_healthy(lab)
     restore(lab, restore_type="name", restore_target="point", **settings)
     log = lab.hosts[lab.leader()].check_output("cat /var/lib/holdfast/*/trial/postgresql.log")
