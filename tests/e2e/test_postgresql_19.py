@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 from support import ROOT, backups, upgrades, workload
+from support.disks import power_off, power_on
 from support.lab import Lab
 from support.ledger import Ledger
 from support.snapshots import INVENTORIES, Snapshot, wait_until_healthy
@@ -27,9 +28,8 @@ def test_host_tests_failover_search_and_restore(lab: Lab) -> None:
 
     former = lab.leader()
     with Ledger.reconnecting(lab) as ledger:
-        # Docker 20.10 ignores the signal of `docker restart`, and shuts the host down cleanly.
-        for action in ("kill", "start"):
-            subprocess.run(["docker", action, f"{lab.name}-{former}"], check=True)
+        power_off(lab.name, [former])
+        power_on(lab.name, [former])
         wait_until_healthy(lab)
     assert (lab.leader() != former, ledger.lost()) == (True, [])
 
