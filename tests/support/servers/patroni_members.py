@@ -7,6 +7,7 @@ import json
 import os
 import pwd
 import re
+import shlex
 import shutil
 import signal
 import subprocess
@@ -63,6 +64,14 @@ SYSTEMD_RUN = """#!/bin/sh
 while [ "$1" != -- ]; do shift; done
 shift
 exec {as_user} "$@"
+"""
+# The check reads its files from fixed paths in /etc, but each member has its own. Arguments: the program, the member's directory.
+START_CHECK = """
+import sys
+sys.path.insert(0, sys.argv[1])
+import patroni_start_check as check
+check.agent.CONFIG_PATH, check.SETTINGS = f"{sys.argv[2]}/config.yml", f"{sys.argv[2]}/settings.json"
+sys.exit(check.main())
 """
 
 
@@ -188,13 +197,12 @@ class PatroniCluster:
         subprocess.run([self._systemctl, "stop", name], check=True)
 
     def deploy(self) -> None:
-        """Add what the role configures for an existing cluster: the helpers that run before Patroni, and the bootstrap method."""
+        """Add what the role configures for an existing cluster: the check that runs before Patroni, and the bootstrap method."""
         templates = ROOT / "roles/patroni/templates"
-        programs = re.findall(r"(?m)^ExecStartPre=.*/programs/(\S+)", (templates / "holdfast.conf.j2").read_text())
-        for program in programs:
-            for path, text in bundle.build_bundle(program).items():
-                (self.directory / program / path).parent.mkdir(parents=True, exist_ok=True)
-                (self.directory / program / path).write_text(text)
+        (program,) = re.findall(r"(?m)^ExecStartPre=.*/programs/(\S+)", (templates / "holdfast.conf.j2").read_text())
+        for path, text in bundle.build_bundle(program).items():
+            (self.directory / program / path).parent.mkdir(parents=True, exist_ok=True)
+            (self.directory / program / path).write_text(text)
         section = re.search(r"(?ms)^  initdb:.*?\n(.*?)^postgresql:", (templates / "config.yml.j2").read_text())
         assert section
         method = yaml.safe_load(jinja2.Template(section[1]).render()) or {}
@@ -202,10 +210,7 @@ class PatroniCluster:
             home = self.directory / name
             peers = {other: self.rest(other)["url"] for other in self.names if other != name}
             (home / "settings.json").write_text(json.dumps({"peers": peers, "run_dir": str(home)}))
-            commands = [
-                f'"$1" {self.directory / program} {home}/config.yml {home}/settings.json' for program in programs
-            ]
-            (home / "before").write_text(" && ".join(commands))
+            (home / "before").write_text(f'"$1" -c {shlex.quote(START_CHECK)} {self.directory / program} {home}')
             config = yaml.safe_load((home / "config.yml").read_text())
             (home / "config.yml").write_text(yaml.safe_dump({**config, "bootstrap": config["bootstrap"] | method}))
 
