@@ -26,6 +26,7 @@ KNOWN = {
         "test_context_inerror_rollback_no_clobber", "test_right_exception_on_server_disconnect", "test_stats_check",
     ),
     "LISTEN": ("test_first_notify_not_lost", "test_notify", "test_notify_handlers", "test_stop_after_batch"),
+    "use a WITH HOLD cursor, which the pool closes when the transaction ends": ("test_hold",),
     "expect PostgreSQL's spelling of an encoding": ("test_encoding_env_var",),
     "read pg_prepared_statements": ("test_auto_prepare", "test_evict_lru_deallocate", "test_prepared"),
     "count round trips, and pass when run apart": ("test_executemany_trace_returning",),
