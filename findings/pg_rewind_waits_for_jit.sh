@@ -7,23 +7,14 @@
 #   jit=off: 14 ms, jit=on: 801 ms
 #
 # Requires root. Exits with 0 if the query takes at least five times as long with jit=on as with jit=off.
-set -euo pipefail
+. "$(dirname "$0")/lib/chroot.sh"
+unpack_system sed
 
-root=$(cd "$(dirname "$0")/.." && pwd)
-work=$(mktemp -d /var/tmp/finding-XXXXXX)
-trap 'rm -rf "$work"' EXIT
-system=$(XDG_CACHE_HOME=$work "$root/tools/fetch-servers" trixie postgresql-17 bash dash coreutils grep sed)
-mkdir -p "$system/dev"
-for name in bin lib lib64; do [[ -e $system/$name ]] || ln -s "usr/$name" "$system/$name"; done
-install --directory --owner=65534 "$system/work"
-echo 'postgres:x:65534:65534::/work:/bin/sh' > "$system/etc/passwd"
-[[ -e $system/dev/null ]] || mknod --mode=0666 "$system/dev/null" c 1 3
-
-chroot --userspec=65534:65534 "$system" /usr/bin/env --ignore-environment /usr/bin/bash -euo pipefail << 'SCRIPT'
-export PATH=/usr/lib/postgresql/17/bin:/usr/bin PGHOST=/work
-cd /work
+run_as_postgres << 'SCRIPT'
+export PATH=/usr/lib/postgresql/17/bin:/usr/bin PGHOST=/home/postgres
+cd /home/postgres
 postgres --version | grep -F 17.12
-initdb --pgdata=source --auth=trust --data-checksums --no-sync --set=listen_addresses= --set=unix_socket_directories=/work \
+initdb --pgdata=source --auth=trust --data-checksums --no-sync --set=listen_addresses= --set=unix_socket_directories=/home/postgres \
   --set=log_min_duration_statement=0 --set=wal_keep_size=64 --set=timezone=GMT --set=log_timezone=GMT > /dev/null
 cp --archive source target
 # The target continues on the first timeline, and the source starts a second one.

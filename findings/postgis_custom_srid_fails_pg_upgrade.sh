@@ -8,30 +8,21 @@
 #   geography: check 0, upgrade 1
 #
 # Requires root. Exits with 0 if the exit statuses match those above.
-set -euo pipefail
-
-root=$(cd "$(dirname "$0")/.." && pwd)
-work=$(mktemp -d /var/tmp/finding-XXXXXX)
-trap 'rm -rf "$work"' EXIT
-system=$(XDG_CACHE_HOME=$work "$root/tools/fetch-servers" trixie postgresql-17 postgresql-17-postgis-3 bash dash coreutils grep)
-mkdir -p "$system/dev"
-for name in bin lib lib64; do [[ -e $system/$name ]] || ln -s "usr/$name" "$system/$name"; done
-install --directory --owner=65534 "$system/work"
-echo 'postgres:x:65534:65534::/work:/bin/sh' > "$system/etc/passwd"
-[[ -e $system/dev/null ]] || mknod --mode=0666 "$system/dev/null" c 1 3
+. "$(dirname "$0")/lib/chroot.sh"
+unpack_system postgresql-17-postgis-3
 ln -s postgis-3.control "$system/usr/share/postgresql/17/extension/postgis.control"
 
-chroot --userspec=65534:65534 "$system" /usr/bin/env --ignore-environment /usr/bin/bash -euo pipefail << 'SCRIPT'
-export PGBINOLD=/usr/lib/postgresql/17/bin PGDATAOLD=old PGDATANEW=new PGHOST=/work
+run_as_postgres << 'SCRIPT'
+export PGBINOLD=/usr/lib/postgresql/17/bin PGDATAOLD=old PGDATANEW=new PGHOST=/home/postgres
 export PATH=$PGBINOLD:/usr/bin
-cd /work
+cd /home/postgres
 postgres --version | grep -F 17.12
 grep -F "'3.5.2'" /usr/share/postgresql/17/extension/postgis.control
 for case in geometry:0 geography:1; do
   type=${case%:*} check=0 upgrade=0
   rm -rf old new
   for data in old new; do
-    initdb --pgdata=$data --auth=trust --no-sync --set=listen_addresses= --set=unix_socket_directories=/work > /dev/null
+    initdb --pgdata=$data --auth=trust --no-sync --set=listen_addresses= --set=unix_socket_directories=/home/postgres > /dev/null
   done
   pg_ctl --pgdata=old --log=log --silent start
   psql --quiet --command="CREATE EXTENSION postgis;

@@ -8,25 +8,16 @@
 # The same target is reached without a prepared transaction, or if pg_wal has the new timeline's file under the old name too.
 #
 # Requires root for chroot. Exits with 0 if the behavior is reproduced, and 1 otherwise.
-set -euo pipefail
+. "$(dirname "$0")/lib/chroot.sh"
+unpack_system sed
 
-root=$(cd "$(dirname "$0")/.." && pwd)
-work=$(mktemp -d /var/tmp/finding-XXXXXX)
-trap 'rm -rf "$work"' EXIT
-system=$(XDG_CACHE_HOME=$work "$root/tools/fetch-servers" trixie postgresql-17 bash dash coreutils grep sed)
-mkdir -p "$system/dev"
-for name in bin lib lib64; do [[ -e $system/$name ]] || ln -s "usr/$name" "$system/$name"; done
-install --directory --owner=65534 "$system/work"
-echo 'postgres:x:65534:65534::/work:/bin/sh' > "$system/etc/passwd"
-[[ -e $system/dev/null ]] || mknod --mode=0666 "$system/dev/null" c 1 3
-
-chroot --userspec=65534:65534 "$system" /usr/bin/env --ignore-environment /usr/bin/bash -euo pipefail << 'SCRIPT'
-export PATH=/usr/lib/postgresql/17/bin:/usr/bin PGHOST=/work
-cd /work
+run_as_postgres << 'SCRIPT'
+export PATH=/usr/lib/postgresql/17/bin:/usr/bin PGHOST=/home/postgres
+cd /home/postgres
 postgres --version | grep -F 17.12
 mkdir archive
-initdb --pgdata=primary --auth=trust --no-sync --set=listen_addresses= --set=unix_socket_directories=/work --set=timezone=GMT \
-  --set=log_timezone=GMT --set=max_prepared_transactions=1 --set=hot_standby=off --set=archive_command='cp %p /work/archive/%f' > /dev/null
+initdb --pgdata=primary --auth=trust --no-sync --set=listen_addresses= --set=unix_socket_directories=/home/postgres --set=timezone=GMT \
+  --set=log_timezone=GMT --set=max_prepared_transactions=1 --set=hot_standby=off --set=archive_command='cp %p /home/postgres/archive/%f' > /dev/null
 trap 'for name in */postmaster.pid; do [[ ! -e $name ]] || pg_ctl --pgdata="${name%/*}" --mode=immediate --silent stop; done' EXIT
 pg_ctl --pgdata=primary --log=primary.log --silent --options='-c archive_mode=on -c hot_standby=on' start
 pg_basebackup --pgdata=backup --checkpoint=fast --wal-method=none --no-sync
@@ -43,7 +34,7 @@ recover() { # NAME TARGET [FILE]: print the outcome of a recovery. FILE is a nam
   cp --archive backup "$1"
   touch "$1/recovery.signal"
   [[ $# -lt 3 ]] || cp "archive/$segment" "$1/pg_wal/$3"
-  postgres -D "$1" -c restore_command='cp /work/archive/%f %p' -c recovery_target_name="$2" -c recovery_target_action=promote 2> "$1.log" &
+  postgres -D "$1" -c restore_command='cp /home/postgres/archive/%f %p' -c recovery_target_name="$2" -c recovery_target_action=promote 2> "$1.log" &
   until grep --only-matching --max-count=1 -E 'FATAL: .*|ready to accept connections' "$1.log"; do sleep 0.1; done
   [[ ! -e $1/postmaster.pid ]] || kill -QUIT $! 2> /dev/null || true
   wait

@@ -8,23 +8,14 @@
 # The same rows loaded by INSERT, or into a table with vacuum_truncate = off, cause no conflict.
 #
 # Requires root for chroot. Exits with 0 if the behavior is reproduced, and 1 otherwise.
-set -euo pipefail
+. "$(dirname "$0")/lib/chroot.sh"
+unpack_system sed
 
-root=$(cd "$(dirname "$0")/.." && pwd)
-work=$(mktemp -d /var/tmp/finding-XXXXXX)
-trap 'rm -rf "$work"' EXIT
-system=$(XDG_CACHE_HOME=$work "$root/tools/fetch-servers" trixie postgresql-17 bash dash coreutils grep sed)
-mkdir -p "$system/dev"
-for name in bin lib lib64; do [[ -e $system/$name ]] || ln -s "usr/$name" "$system/$name"; done
-install --directory --owner=65534 "$system/work"
-echo 'postgres:x:65534:65534::/work:/bin/sh' > "$system/etc/passwd"
-[[ -e $system/dev/null ]] || mknod --mode=0666 "$system/dev/null" c 1 3
-
-chroot --userspec=65534:65534 "$system" /usr/bin/env --ignore-environment /usr/bin/bash -euo pipefail << 'SCRIPT'
-export PATH=/usr/lib/postgresql/17/bin:/usr/bin PGHOST=/work
-cd /work
+run_as_postgres << 'SCRIPT'
+export PATH=/usr/lib/postgresql/17/bin:/usr/bin PGHOST=/home/postgres
+cd /home/postgres
 postgres --version | grep -F 17.12
-initdb --pgdata=primary --auth=trust --no-sync --set=listen_addresses= --set=unix_socket_directories=/work --set=autovacuum=off \
+initdb --pgdata=primary --auth=trust --no-sync --set=listen_addresses= --set=unix_socket_directories=/home/postgres --set=autovacuum=off \
   --set=hot_standby_feedback=on --set=max_standby_streaming_delay=1s \
   --set=timezone=GMT --set=log_timezone=GMT > /dev/null
 cp --archive primary standby
