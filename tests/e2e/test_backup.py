@@ -9,6 +9,7 @@ import re
 import shlex
 import time
 from collections.abc import Callable, Iterator
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -338,7 +339,8 @@ def test_schedule_is_validated_and_then_replaced(lab: Lab) -> None:
     assert lab.play(*SCHEDULE, "--check", backup_jobs=[extra]).changes == {"backup1": 1}
     assert timers() == before
     lab.play(*SCHEDULE, backup_jobs=[extra])
-    assert timers() == {"extra"}
+    # docs/backup_schedule.md lists the jobs that are added to every schedule.
+    assert timers() == {"extra", "names", "snapshot"}
     assert "holdfast-backup-physical" not in lab.backup.check_output("ls /etc/systemd/system")
     lab.play(*SCHEDULE)
     assert timers() == before
@@ -366,7 +368,8 @@ def test_missing_backup_and_missing_wal_are_reported(lab: Lab) -> None:
 
 
 @pytest.mark.snapshot(POSTGRESQL)
-def test_last_backup_without_checksum_errors_is_kept(lab: Lab) -> None:
+def test_last_backup_without_checksum_errors_is_kept(lab: Lab, tmp_path: Path) -> None:
+    lab = backups.retain_two_full_backups(lab, tmp_path)
     (clean,) = (backup["label"] for backup in physical_backups(lab))
     path = lab.sql("CREATE TABLE damaged AS SELECT 1 AS number; SELECT pg_relation_filepath('damaged')", "orderdb")
     lab.sql("VACUUM FREEZE damaged; CHECKPOINT", "orderdb")

@@ -149,7 +149,7 @@ def test_power_cut_on_all_hosts_with_default_settings(lab: Lab) -> None:
     journal = "\n".join(
         host.check_output(f"journalctl --since=@{started} --unit='valkey-server@*'") for host in lab.hosts.values()
     )
-    print(*(line for line in journal.splitlines() if "Delaying startup" in line or "local data" in line), sep="\n")
+    print(*(line for line in journal.splitlines() if "promoted first" in line or "local data" in line), sep="\n")
     assert journal.count("cannot be elected") == len(lab.hosts)
 
 

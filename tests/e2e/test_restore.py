@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import subprocess
 import time
+from pathlib import Path
 from random import Random
 from typing import Any, Literal
 
@@ -251,7 +252,9 @@ def test_new_hosts_with_an_intact_repository(lab: Lab) -> None:
 
 
 @pytest.mark.snapshot(POSTGRESQL)
-def test_new_cluster_does_not_bury_the_backups_of_the_old_one(lab: Lab) -> None:
+def test_new_cluster_does_not_bury_the_backups_of_the_old_one(lab: Lab, tmp_path: Path) -> None:
+    lab = backups.retain_two_full_backups(lab, tmp_path)
+
     def systems() -> set[str]:
         physical = [one for one in backups.run(lab, "catalog")["backups"] if one["engine"] == "postgresql"]
         return {one["position"]["system_identifier"] for one in physical}
@@ -440,6 +443,7 @@ class LabCluster:
 
 
 @pytest.mark.snapshot(POSTGRESQL)
-def test_random_operations_match_the_model(lab: Lab) -> None:
+def test_random_operations_match_the_model(lab: Lab, tmp_path: Path) -> None:
     """One sequence shows that real servers agree with the model. The unit tests run many more in the simulator."""
+    lab = backups.retain_two_full_backups(lab, tmp_path)
     assert restore_model.run(LabCluster(lab), seed=88, steps=5) == ["write", "backup", "failover", "kill", "restore"]

@@ -62,3 +62,13 @@ def add_store(lab: Lab, store: LockedStore, inventory: Path, user: str = "hosts"
     install_store_ca(lab, store)
     lab.play("site", "--tags=host,pgbackrest,backup")
     return lab
+
+
+def retain_two_full_backups(lab: Lab, directory: Path) -> Lab:
+    """Replace the default retention, under which no backup expires during a test, and return the lab with that inventory."""
+    variables = {"pgbackrest_repositories": [{"name": "main", "type": "host", "retention_full": 2}]}
+    (directory / "retention.json").write_text(json.dumps({"all": {"vars": variables}}))
+    lab = lab.including(directory / "retention.json")
+    for tier in ("pgbackrest", "backup_schedule"):
+        lab.play(f"_site/{tier}")
+    return lab
