@@ -230,6 +230,8 @@ def test_one_host_raises_no_alert_and_reboots(lab: Lab) -> None:
 
     assert eventually(find_problems, [].__eq__, 180) == []
     host = lab.all_hosts["node1"]
+    host.check_output("systemctl start etcd-leader-away.service")
+    assert host.check_output("systemctl list-units --no-legend --plain --state=failed") == ""
     lab.sql("CREATE TABLE marks AS SELECT 'kept'", host="node1")
     host.check_output("touch /run/before-reboot")
     upgrades.allow_reboots(lab)

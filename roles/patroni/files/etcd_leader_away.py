@@ -82,7 +82,9 @@ def move_etcd_leadership(config: Mapping[str, Any], password: str) -> str:
     store = config["etcd3"]
     own_address = agent.strip_port(config["restapi"]["connect_address"])
     own = next((host for host in store["hosts"] if agent.strip_port(host) == own_address), None)
-    if own is None:
+    # The host's own member is also listed under the loopback address.
+    others = {agent.strip_port(host) for host in store["hosts"]} - {own_address, "127.0.0.1"}
+    if own is None or not others:
         return ""
     target = transfer_leadership(lambda host: connect_to_etcd(host, store, password), own, store["hosts"])
     return f"moved etcd leadership from {own} to {target}" if target else ""

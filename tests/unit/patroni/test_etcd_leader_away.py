@@ -91,6 +91,13 @@ def test_host_without_an_etcd_member_does_nothing(program: ModuleType) -> None:
     assert move(program, FakeEtcd(leader=HOSTS[0]), elsewhere) == ""
 
 
+@pytest.mark.parametrize("hosts", [HOSTS[:1], ["127.0.0.1:2379", HOSTS[0]]])
+def test_only_member_keeps_the_leadership(program: ModuleType, hosts: list[str]) -> None:
+    etcd = FakeEtcd(leader=HOSTS[0])
+    program.connect_to_etcd = lambda _host, *rest: etcd.at(HOSTS[0], *rest)
+    assert program.move_etcd_leadership({**CONFIG, "etcd3": {**CONFIG["etcd3"], "hosts": hosts}}, "secret") == ""
+
+
 def test_own_member_is_found_by_ipv6_address(program: ModuleType) -> None:
     hosts = ["[2001:db8::1]:2379", "[2001:db8::2]:2379"]
     config = {
