@@ -32,6 +32,14 @@ def test_backups_of_empty_hosts_are_protected_unless_a_clone_is_in_progress(phas
     assert hosts.stage_variables["is_new"] is is_new
 
 
+def test_archiving_is_not_verified_before_the_inventory_settings_are_applied():
+    """A clone that had no repository before this refresh still has its previous archive_command."""
+    hosts = Hosts()
+    run_clone(hosts)
+    (step, *_others) = (step for _stage, step, _host, _task in hosts.calls if step.name == "Start archiving WAL")
+    assert step.variables["roles"] == [{"name": "pgbackrest", "tasks_from": "create_stanza.yml"}]
+
+
 def test_unencrypted_source_needs_no_passphrase():
     hosts = Hosts()
     run_clone(hosts, {"encrypt": False, "passphrase": ""})

@@ -121,7 +121,9 @@ def restore_cluster(
     # Until every repository has the stanza, the primary keeps all of its WAL.
     if is_restore and work.primary_to_start and context.plan["archiving"]:
         archivers = dict.fromkeys([*context.list_play_hosts("backup"), *work.primary_to_start])
-        yield apply_roles("Start archiving WAL", list(archivers), "pgbackrest/stanza")
+        # A refresh can give a clone its first repository. Archiving then works only once the inventory's settings are applied.
+        tasks = "pgbackrest/create_stanza" if clone else "pgbackrest/stanza"
+        yield apply_roles("Start archiving WAL", list(archivers), tasks)
     yield steps.start_replicas([name for name in work.replicas_to_start if name in copying])
     return work
 
