@@ -42,13 +42,14 @@ EXAMPLES = r"""
 # Private module.
 """
 
-import math
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils.errors import OperationError
-from ..module_utils.host.polling import poll
+from ..module_utils.formatting import format_duration
+from ..module_utils.host.polling import Deadline
+from ..module_utils.host.progress.activity import ActivityMonitor, select_commands
 from ..module_utils.host.progress.command import run_program
 from ..module_utils.host.progress.estimate import PGBACKREST_PROGRESS_OPTION
 from ..module_utils.host.progress.progress_file import ProgressFile
@@ -78,15 +79,22 @@ def back_up_if_needed(params: dict[str, Any], number: int) -> bool:
 
 
 def wait_and_back_up(params: dict[str, Any], number: int) -> bool:
-    """Repeat back_up_if_needed() until it gets the lock. A job or an earlier run that holds it has its own timeout."""
+    """Repeat back_up_if_needed() until it gets the lock. Raises OperationError, also if the command that holds it has stalled."""
+    seconds = params["timeout"]
+    holders = select_commands("pgbackrest", ("backup", "expire"), f"--stanza={params['stanza']}")
+    deadline, monitor = Deadline(seconds), ActivityMonitor(holders, seconds)
     with ProgressFile(f"Waiting for the backup in repository {number}"):
-        for _attempt in poll(math.inf, RETRY_SECONDS):
+        while True:
             try:
                 return back_up_if_needed(params, number)
             except OperationError as error:
                 if LOCK_ERROR not in str(error):
                     raise
-    return False
+                if monitor.list_working_programs():
+                    deadline.restart()
+                if not deadline.wait_to_retry(RETRY_SECONDS):
+                    problem = f"The command that has locked repository {number} made no progress for {format_duration(seconds)}"
+                    raise OperationError(f"{problem}: {error.problem}", "Stop it, then rerun the playbook") from error
 
 
 def main() -> None:

@@ -16,6 +16,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.host.progress
     StalledError,
     fail_if_stalled,
 )
+from ansible_collections.holdfast.persistence.plugins.modules import _pgbackrest_backup
 from support import ROOT
 
 TIMEOUT = 2
@@ -75,3 +76,33 @@ def test_error_that_replaces_a_stall_still_reports_it() -> None:
             run_program(["sleep", "60"])
         except OperationError as error:
             raise OperationError("See the log") from error
+
+
+@pytest.mark.parametrize(
+    ("command", "is_waited_for"),
+    [
+        ("--stanza=own backup:local", True),
+        ("--stanza=own archive-push:remote", False),
+        ("--stanza=other backup", False),
+    ],
+)
+def test_locked_repository_is_waited_for_only_while_a_backup_works(
+    command: str, is_waited_for: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    # The process takes its name from the link.
+    (tmp_path / "pgbackrest").symlink_to(Path(sys.executable).resolve())
+    words = [tmp_path / "pgbackrest", "-c", WRITER.format(count=6 * TIMEOUT), *command.split()]
+    with subprocess.Popen(words) as holder:
+
+        def back_up(_params: object, _number: int) -> bool:
+            if holder.poll() is None:
+                raise OperationError("unable to acquire lock on file 'lab-backup-1.lock'")
+            return True
+
+        monkeypatch.setattr(_pgbackrest_backup, "back_up_if_needed", back_up)
+        monkeypatch.setattr(_pgbackrest_backup, "RETRY_SECONDS", 0.2)
+        if is_waited_for:
+            assert _pgbackrest_backup.wait_and_back_up({"stanza": "own", "timeout": TIMEOUT}, 1)
+        else:
+            with pytest.raises(OperationError, match=r"no progress for 2 s: unable to acquire lock"):
+                _pgbackrest_backup.wait_and_back_up({"stanza": "own", "timeout": TIMEOUT}, 1)

@@ -104,6 +104,18 @@ def select_unit_processes(units: Collection[str], names: Collection[str]) -> Pro
     return lambda processes: list(select(processes))
 
 
+def select_commands(name: str, commands: Collection[str], option: str) -> ProcessSelector:
+    """Select the processes with this name and option that run one of the subcommands. pgBackRest's workers run SUBCOMMAND:ROLE."""
+
+    def is_selected(process: Process) -> bool:
+        with contextlib.suppress(OSError):
+            words = Path(f"/proc/{process.pid}/cmdline").read_text(errors="replace").split("\0")
+            return option in words and any(word.partition(":")[0] in commands for word in words)
+        return False
+
+    return lambda processes: [one for one in processes.values() if one.name == name and is_selected(one)]
+
+
 def _access_process(process: Process) -> contextlib.AbstractContextManager[None]:
     """Act as the owner of a process. A backup job has given up root, but can switch between the users of its children."""
     owner = os.stat(f"/proc/{process.pid}").st_uid
