@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from typing import Any
 
 import psycopg
@@ -31,8 +31,10 @@ def replicas(lab: Lab) -> list[str]:
 def routed(lab: Lab, port: int) -> set[str]:
     """Return the members that answer on one of HAProxy's ports."""
     addresses = set()
-    for _attempt in range(6):
-        with lab.connect(port=port) as connection:
+    # HAProxy chooses the member with the fewest connections, including PgBouncer's idle ones, so each connection must stay open.
+    with ExitStack() as connections:
+        for _attempt in range(6):
+            connection = connections.enter_context(lab.connect(port=port))
             addresses |= {address for (address,) in connection.execute("SELECT host(inet_server_addr())")}
     return {name for name, address in lab.addresses.items() if address in addresses}
 
