@@ -48,7 +48,14 @@ class Disk:
             subprocess.run(["umount", self.path], check=True)
 
     def cut_power(self) -> None:
-        """Discard everything that has not been flushed. All I/O fails until `restore_power`."""
+        """Discard everything that has not been flushed. All I/O fails until `restore_power`.
+
+        Raises:
+            RuntimeError: The disk is not mounted, for example because this machine has restarted since it was created.
+        """
+        # The request applies to whichever file system holds the path, which would be this machine's own.
+        if not self.path.is_mount():
+            raise RuntimeError(f"{self.path} is not mounted. Delete {self.image} and run the test again.")
         descriptor = os.open(self.path, os.O_RDONLY)
         try:
             fcntl.ioctl(descriptor, EXT4_IOC_SHUTDOWN, struct.pack("I", EXT4_GOING_FLAGS_NOLOGFLUSH))
