@@ -132,7 +132,7 @@ def test_secrets_are_recovered_after_the_passphrase_is_lost(lab: Lab, tmp_path: 
         assert_rejected(lab, "After a recovery, no certificate", "recover_secrets")
         lab.play("recover_secrets", confirm_recover_secrets=lab.cluster)
         lab.play("rotate_certificates", rotate_certificates_ca="begin")
-        shutil.copy(lab.certificate_authority, clients.certificate_authority)
+        shutil.copy(lab.certificate_authority, lost / "tls/ca.crt")
     for name in ("postgresql_superuser", "postgresql_replication", "pgbouncer", "etcd_root", "valkey_admin"):
         assert lab.secret(name) == clients.secret(name)
     with run_applications(clients):
