@@ -49,6 +49,11 @@ class SourceAddress:
 
 def parse_source_url(url: str) -> SourceAddress:
     """Parse import_source. Raises OperationError, which never quotes the URL."""
+    if not url:
+        raise OperationError(
+            "Nothing was changed. import_source is not set",
+            "Set it to the URL of the source, such as redis://USER:PASSWORD@HOST:PORT, for both the copy and the cutover",
+        )
     invalid = OperationError(
         "import_source is not a URL of the form redis://[[USER]:PASSWORD@]HOST[:PORT]",
         "Use rediss:// for TLS, percent-encode the password, and omit the database number, because all databases are imported",

@@ -53,12 +53,17 @@ def test_any_password_can_be_given(password: str) -> None:
 
 
 @pytest.mark.parametrize(
-    "url", ["", "cache:6379", "redis://:secret@cache/3", "redis://:secret@cache:port", "redis://:sec/ret@cache"]
+    "url", ["cache:6379", "redis://:secret@cache/3", "redis://:secret@cache:port", "redis://:sec/ret@cache"]
 )
 def test_invalid_url_is_rejected_without_quoting_it(url: str) -> None:
     with pytest.raises(OperationError, match="import_source is not a URL") as caught:
         planning.parse_source_url(url)
     assert "sec" not in str(caught.value)
+
+
+def test_missing_url_is_reported_as_missing() -> None:
+    with pytest.raises(OperationError, match="import_source is not set"):
+        planning.parse_source_url("")
 
 
 def test_obstacles_are_found_in_the_totals_of_all_shards() -> None:
