@@ -267,7 +267,12 @@ def test_documented_command_in_check_mode(operator: Operator, name: str) -> None
     command = COMMANDS[name]
     variables = {key: documented_commands.to_lab_value(value) for key, value in command.variables.items()}
     tags = [word for tag in command.tags for word in ("--tags", tag)]
-    done = operator.attempt(command.playbook, "--check", *tags, "--extra-vars", json.dumps(variables))
+    # The examples have addresses that are reserved for documentation (RFC 5737), which a test must not contact.
+    text = re.sub(
+        r"192\.0\.2\.1([1-3])\b", lambda match: operator.lab.addresses[f"node{match[1]}"], json.dumps(variables)
+    )
+    assert "192.0.2." not in text
+    done = operator.attempt(command.playbook, "--check", *tags, "--extra-vars", text)
     # An unreachable host is also reported with "Nothing was changed".
     assert "Cannot connect to" not in done.failures
     assert done.returncode == 0 or REJECTIONS.search(done.failures), done.failures
