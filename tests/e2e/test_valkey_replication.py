@@ -281,7 +281,7 @@ def test_host_is_added_replaced_and_removed(lab: Lab, tmp_path: Path) -> None:
     wait_for_group(lab)
     assert grown.hosts["node4"].run("pgrep valkey").stdout == ""
     workload.assert_rejected(
-        lab, "2 hosts, each with a Sentinel", "remove_node", "--tags=valkey", remove_node_host="node3"
+        lab, "2 hosts, without automatic failover", "remove_node", "--tags=valkey", remove_node_host="node3"
     )
 
 
