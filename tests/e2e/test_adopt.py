@@ -53,7 +53,10 @@ def listen_on_network(lab: Lab) -> None:
 
 def test_unsuitable_server_is_rejected_without_changes(lab: Lab) -> None:
     assert "confirm_adopt is ''" in sites.run_expecting_rejection(lab, "adopt")
-    assert "listen_addresses is 'localhost'" in sites.run_expecting_rejection(lab, "adopt", confirm_adopt="east")
+    done = lab.play("adopt", expect="failure", confirm_adopt="east")
+    assert "listen_addresses is 'localhost'" in done.stdout
+    # The first confirmed run creates the new cluster's secret store on the controller.
+    assert [task for _host, task, result in done.results if result.get("changed")] == ["Save new and imported secrets"]
     listen_on_network(lab)
     output = sites.run_expecting_rejection(lab, "adopt", confirm_adopt="east", adopt_name="other")
     assert "/etc/postgresql/17/other does not exist (found: 17/main)" in output
