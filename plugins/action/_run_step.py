@@ -6,15 +6,13 @@
 
 from __future__ import annotations
 
-import json
-
 from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
 
 from ..module_utils.errors import OperationError
 from ..module_utils.host.polling import iterate_attempts
 from ..modules._run_step import DOCUMENTATION
-from ..plugin_utils.ansible_adapter.actions import run_action
+from ..plugin_utils.ansible_adapter.actions import format_no_log_json, run_action
 from ..plugin_utils.ansible_adapter.workers import get_main_pid
 from ..plugin_utils.arguments import parse_argument_spec
 from ..plugin_utils.builtin_types import to_builtin
@@ -63,7 +61,7 @@ class ActionModule(ActionBase):
         secrets = SecretResolver(self._loader, task_vars)
         try:
             arguments = {
-                name: json.dumps(secrets.resolve_refs(to_builtin(value.value)))
+                name: format_no_log_json(secrets.resolve_refs(to_builtin(value.value)))
                 if isinstance(value, JsonArgument)
                 else secrets.resolve_refs(to_builtin(value))
                 for name, value in task.arguments.items()

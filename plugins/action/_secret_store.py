@@ -7,7 +7,6 @@
 from __future__ import annotations
 
 import contextlib
-import json
 import os
 import re
 import shlex
@@ -20,6 +19,7 @@ from ..module_utils.host.files import secret_store
 from ..module_utils.host.files.content import read_text
 from ..modules._secret_store import DOCUMENTATION
 from ..plugin_utils import run_state
+from ..plugin_utils.ansible_adapter.actions import format_no_log_json
 from ..plugin_utils.ansible_adapter.variables import get_untemplated_vars, list_vault_passwords
 from ..plugin_utils.arguments import parse_argument_spec
 from ..plugin_utils.builtin_types import to_builtin
@@ -163,7 +163,7 @@ class ActionModule(RemoteAction):
 
     def _run_on_host(self, options, task_vars, **documents):
         """Run the module. An unreachable destination is only a warning unless the task is strict."""
-        arguments = {"step": options["step"], **{name: json.dumps(value) for name, value in documents.items()}}
+        arguments = {"step": options["step"], **{name: format_no_log_json(value) for name, value in documents.items()}}
         answer = self._execute_module("holdfast.persistence._secret_store", arguments, task_vars=task_vars)
         errors = answer.pop("errors", [])
         if errors and options["strict"]:

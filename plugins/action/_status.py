@@ -6,13 +6,12 @@
 
 from __future__ import annotations
 
-import json
-
 from ansible.errors import AnsibleActionFail, AnsibleConnectionFailure
 
 from ..module_utils.errors import OperationError
 from ..module_utils.monitoring.status import targets
 from ..module_utils.patroni.preconditions import ACTIONS, find_unverified_requirements
+from ..plugin_utils.ansible_adapter.actions import format_no_log_json
 from ..plugin_utils.ansible_adapter.variables import get_untemplated_vars
 from ..plugin_utils.builtin_types import to_builtin
 from ..plugin_utils.operations import preconditions
@@ -78,7 +77,7 @@ class ActionModule(RemoteAction):
         try:
             answer = self._execute_module(
                 module_name="holdfast.persistence._status",
-                module_args={"questions": json.dumps(requests)},
+                module_args={"questions": format_no_log_json(requests)},
                 task_vars=task_vars,
             )
         except AnsibleConnectionFailure as error:

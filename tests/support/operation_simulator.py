@@ -20,6 +20,7 @@ from typing import Any, ClassVar
 
 import jinja2
 from ansible_collections.holdfast.persistence.plugins.module_utils.errors import OperationError
+from ansible_collections.holdfast.persistence.plugins.plugin_utils.ansible_adapter.actions import format_no_log_json
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.model import secrets
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations import framework
 from ansible_collections.holdfast.persistence.plugins.plugin_utils.operations.framework import (
@@ -204,7 +205,7 @@ class Simulation:
 
     def _run_task(self, task: Task, host: str) -> Values:
         arguments = {
-            name: json.dumps(value.value) if isinstance(value, JsonArgument) else json.loads(json.dumps(value))
+            name: format_no_log_json(value.value) if isinstance(value, JsonArgument) else json.loads(json.dumps(value))
             for name, value in task.arguments.items()
         }
         simulate = getattr(self, task.module.rpartition(".")[2].lstrip("_"))

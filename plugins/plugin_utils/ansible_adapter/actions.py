@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import contextlib
 import copy
+import json
 from collections.abc import Iterator
 from typing import Any
 
@@ -43,6 +44,15 @@ def prefix_module_command(action: Any, prefix: str) -> Iterator[None]:
 def hide_module_output(action: Any) -> None:
     """Keep the connection plugin from printing module output with -vvv. The task result stays visible."""
     action._play_context.no_log = True
+
+
+def format_no_log_json(document: Any) -> str | None:
+    """Return a mapping or a list as the JSON text of a no_log option, or None if it is empty.
+
+    ansible-core 2.22 masks the value of such an option in all later output, and `{}` or `[]` occurs in most of it
+    (findings/ansible_no_log_masks_later_output.sh).
+    """
+    return json.dumps(document) if document else None
 
 
 def run_action(
