@@ -1,5 +1,6 @@
 ---
 # SPDX-License-Identifier: Apache-2.0
+# The files of a group are read in alphabetical order, so this name must follow lab.yml to override it.
 cluster_secrets_dir: "{{ lab_dir }}/west"
 cluster_name: west
 preflight_skip_rules: [etcd_single]
