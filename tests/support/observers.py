@@ -24,8 +24,9 @@ from support.ledger import Ledger
 
 Observer = contextlib.AbstractContextManager[Callable[[], Any]]
 
-ROUTES = {"port_5000": (5000, "orderdb"), "session_pool": (6432, "orderdb_session")}
-POOL = (6432, "orderdb")
+# The port of each route, and the suffix of the database's name.
+ROUTES = {"port_5000": (5000, ""), "session_pool": (6432, "_session")}
+POOL_PORT = 6432
 # Longer than any test. The daemons are killed when their block ends.
 DAEMON_SECONDS = "3000"
 DELAY_SECONDS = 0.25
@@ -61,9 +62,9 @@ def _finish(attached: Future[Callable[[], Any]]) -> Any:
     return attached.result()()
 
 
-def _execute(lab: Lab, script: str) -> list[tuple[Any, ...]]:
+def _execute(lab: Lab, script: str, database: str = "orderdb") -> list[tuple[Any, ...]]:
     """Run SQL as the application, which then owns what the script creates."""
-    with lab.connect() as session:
+    with lab.connect(database=database) as session:
         cursor = session.execute(script.encode())
         return cursor.fetchall() if cursor.description else []
 
@@ -131,19 +132,27 @@ class MartenReport:
 
 @contextlib.contextmanager
 def attach_marten(lab: Lab, directory: Path, route: str, lock: str) -> Iterator[Callable[[], MartenReport]]:
-    """Run writers on the transaction pool and two projection daemons on a route, in the schema named after a new directory."""
+    """Run writers on the transaction pool and two projection daemons on a route, in the schema named after a new directory.
+
+    A store with transaction-level locks gets a database of the same name, as docs/endpoints.md requires.
+    Its daemon's open transaction would otherwise stop the projections of the other stores at the gap that a promotion leaves.
+    """
     directory.mkdir()
+    database, (port, suffix) = "orderdb", ROUTES[route]
+    if lock == "transaction":
+        database = directory.name
+        lab.sql(f"CREATE DATABASE {database} OWNER orderuser")
     schema, pool, target = (
         ("--schema", directory.name),
-        build_connection_string(lab, *POOL),
-        build_connection_string(lab, *ROUTES[route]),
+        build_connection_string(lab, POOL_PORT, database),
+        build_connection_string(lab, port, database + suffix),
     )
     # Create the tables first, or both daemons would try to.
     with Application(
         pool, directory / "tables", "marten", "load", *schema, "--clients", "1", "--seconds", "1"
     ) as setup:
         setup.result()
-    _execute(lab, THROTTLE.format(table=f"{directory.name}.mt_streams", seconds=DELAY_SECONDS))
+    _execute(lab, THROTTLE.format(table=f"{directory.name}.mt_streams", seconds=DELAY_SECONDS), database)
     words = ("marten", "daemon", *schema, "--lock", lock, "--seconds", DAEMON_SECONDS)
     with (
         Application(target, directory / "daemon1", *words) as first,
@@ -175,7 +184,8 @@ class ActorReport:
 def attach_actors(lab: Lab, directory: Path, seed: int, seconds: int) -> Iterator[Callable[[], ActorReport]]:
     """Let Akka.NET actors persist events through the transaction pool for that many seconds. The seed is part of their IDs."""
     directory.mkdir()
-    pool, words = build_connection_string(lab, *POOL), ("akka", "load", "--mapping", "default", "--clients", "2")
+    pool = build_connection_string(lab, POOL_PORT, "orderdb")
+    words = ("akka", "load", "--mapping", "default", "--clients", "2")
     with Application(pool, directory / "tables", *words, "--seed", "0", "--seconds", "1") as setup:
         setup.result()
     _execute(lab, THROTTLE.format(table="journal", seconds=DELAY_SECONDS))
