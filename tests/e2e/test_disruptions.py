@@ -50,6 +50,8 @@ LOCKS = ("session", "transaction")
 # The route and lock type of each Marten store. Four daemons would keep up to 14 connections open, and the session pool has 10.
 STORES = [("session_pool", "session"), *(("port_5000", lock) for lock in LOCKS)]
 LONGEST_GAP_SECONDS = 30
+# The call-timeout of the circuit breaker in the generated akka.conf.
+CALL_TIMEOUT_SECONDS = 30
 # How long a host, member, route or service must be down before its alert fires.
 PENDING_SECONDS = 150
 
@@ -246,7 +248,13 @@ def test_switchovers_fail_no_write_of_an_actor(reports: Reports) -> None:
     assert report.summary["lost"] == 0
     # The client replaces an actor that has not answered for 3 s, which is less than a switchover may take.
     # Two such actors can then write the same sequence number, and enough of these unique violations open the circuit breaker.
-    assert [cause for cause in report.causes if "23505" not in cause and "OpenCircuitException" not in cause] == []
+    expected = ["23505", "OpenCircuitException"]
+    # The client also keeps Akka.NET's call-timeout of 10 s, and cannot read akka.conf. It does not wait long enough to measure
+    # the delay, so Marten's writers on the same pool show whether a write would have timed out with the generated setting.
+    writers: MartenReport = reports["switchovers"]["port_5000 session"].result()
+    if max(result["longestSeconds"] for result in writers.rounds) < CALL_TIMEOUT_SECONDS:
+        expected.append("Cause: System.TimeoutException")
+    assert [cause for cause in report.causes if not any(text in cause for text in expected)] == []
 
 
 @pytest.mark.dotnet
