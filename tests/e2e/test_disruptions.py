@@ -169,6 +169,8 @@ def reports(lab_manager: LabManager, request: pytest.FixtureRequest) -> Reports:
         stack.callback(lab_manager.invalidate)
         stack.callback(artifacts.save, request.node.nodeid, lab_manager.name)
         lab = lab_manager.provide(MONITORED)
+        # The backup metrics are as old as the snapshot, and their timer may not elapse for 15 minutes.
+        lab.backup.check_output("systemctl start holdfast-backup-metrics.service")
         # Compared with the samples in a recent snapshot, the boot of the hosts is an unplanned restart and failover.
         lab.backup.check_output(
             "systemctl stop prometheus && find /var/lib/prometheus/metrics2 -mindepth 1 -delete && systemctl start prometheus"
