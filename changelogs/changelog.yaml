@@ -1622,4 +1622,4 @@ releases:
       - description: Reclaim space in an etcd cluster that has reached its quota.
         name: etcd_defragment
         namespace: ''
-    release_date: '2027-01-08'
+    release_date: '2027-01-09'
