@@ -21,7 +21,7 @@ from support.faults import expected_alerts
 from support.faults.catalog import Fault
 from support.faults.expected_alerts import EXPECTED_ALERTS, ObservedAlerts
 from support.faults.operations import run_playbook
-from support.faults.prometheus import FOR_PEOPLE, Labels, Prometheus, run_webhook_receiver
+from support.faults.prometheus import FIRING, FOR_PEOPLE, Labels, Prometheus, run_webhook_receiver
 from support.faults.targets import FaultTargets, LabError, wait_until_clear
 from support.faults.timescale import SPEEDUP, ScaledMonitoring, scale_windows
 from support.faults.trials import RECOVERY_LIMIT
@@ -32,6 +32,8 @@ PAGE = ROOT / "docs/benchmarks/alerts.md"
 DELIVERY = 150
 # Longer than the alert suppression window after a playbook run.
 CALM = 480
+# Alertmanager 0.25.0 sends nothing for an alert that resolves and fires again between two notifications of its group.
+RECENTLY_FIRING = scale_windows(f"max_over_time({FIRING}[{DELIVERY}s])")
 
 
 def read_results() -> dict[str, ObservedAlerts]:
@@ -64,7 +66,7 @@ class MonitoredLab:
         self._monitoring = ScaledMonitoring(lab)
 
     def iterate_ready_faults(self, faults: Sequence[Fault]) -> Iterator[Fault]:
-        """Yield each fault as soon as its alert is neither active nor suppressed."""
+        """Yield each fault as soon as its alert is neither active nor suppressed, and any earlier resolution has been delivered."""
         left = list(faults)
         while left:
             yield left.pop(left.index(self._wait_for_ready_fault(left)))
@@ -74,20 +76,21 @@ class MonitoredLab:
         while True:
             active = self._prometheus.series(f"ALERTS{{{FOR_PEOPLE}}}")
             calm = not any(one["severity"] == "critical" and one["alertstate"] == "firing" for one in active)
-            ready = [fault for fault in left if calm and self._is_alert_clear(EXPECTED_ALERTS[fault.name], active)]
+            recent = active + self._prometheus.series(RECENTLY_FIRING)
+            ready = [fault for fault in left if calm and self._is_alert_clear(EXPECTED_ALERTS[fault.name], recent)]
             if ready and ready[0].crowding and self._lab.find_problem():
                 ready = [fault for fault in ready if not fault.crowding]
             if ready:
                 return ready[0]
             if time.monotonic() > deadline:
-                raise LabError(f"no fault can begin after {CALM} s: {active or self._lab.find_problem()}")
+                raise LabError(f"no fault can begin after {CALM} s: {recent or self._lab.find_problem()}")
             time.sleep(3)
 
-    def _is_alert_clear(self, sign: expected_alerts.ExpectedAlert, active: list[Labels]) -> bool:
+    def _is_alert_clear(self, sign: expected_alerts.ExpectedAlert, recent: list[Labels]) -> bool:
         if not sign.alert:
             return True
         scopes = SCOPES.get(sign.alert, ())
-        return not sign.is_in(active) and not any(
+        return not sign.is_in(recent) and not any(
             self._prometheus.series(scale_windows(one.start_time_query)) for one in scopes
         )
 
