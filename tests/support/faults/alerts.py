@@ -32,7 +32,7 @@ PAGE = ROOT / "docs/benchmarks/alerts.md"
 DELIVERY = 150
 # Longer than the alert suppression window after a playbook run.
 CALM = 480
-# Alertmanager 0.25.0 sends nothing for an alert that resolves and fires again between two notifications of its group.
+# Alertmanager 0.28.1 sends nothing for an alert that resolves and fires again between two notifications of its group.
 RECENTLY_FIRING = scale_windows(f"max_over_time({FIRING}[{DELIVERY}s])")
 
 

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import os
 import re
+import time
 from collections.abc import Collection
 from typing import Any
 
@@ -69,17 +70,28 @@ class ScaledMonitoring:
         self.shorten()
 
     def shorten(self, *awaited: str) -> None:
-        """Shorten the `for` duration of these alerts, restore that of all others, and wait until Prometheus uses the rules."""
+        """Shorten the `for` duration of these alerts, restore that of all others, and wait until Prometheus can send alerts again."""
         document = scale_rules(self._deployed_rules, awaited)
         self._write("alerts.yml", yaml.safe_dump(document))
+        # The rules may be unchanged, so only this time shows that the reload has happened. Its resolution is one second.
+        previous_reload = self._read_reload_time()
+        time.sleep(1)
         self._host.shell("systemctl reload prometheus")
         expected = {rule["alert"]: rule["for"] for group in document["groups"] for rule in group["rules"]}
 
         def find_problem() -> str:
             loaded = {name: f"{rule['duration']:.0f}s" for name, rule in self._prometheus.rules().items()}
-            return "" if loaded == expected else "Prometheus has not loaded the scaled rules"
+            if self._read_reload_time() == previous_reload or loaded != expected:
+                return "Prometheus has not loaded the scaled rules"
+            # Prometheus 2.53.3 discards notifications for up to 5 s after a reload, and repeats them only after a minute.
+            # A scaled alert can end before then.
+            discovered = self._prometheus.call_api("alertmanagers")["activeAlertmanagers"]
+            return "" if discovered else "Prometheus has not discovered Alertmanager"
 
         wait_until_clear(find_problem, 60, pause=0.5)
+
+    def _read_reload_time(self) -> str:
+        return str(self._prometheus.call_api("status/runtimeinfo")["lastConfigTime"])
 
     def _read(self, name: str) -> str:
         return self._host.shell(f"cat {DIRECTORY}/{name}")
