@@ -26,6 +26,7 @@ from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql_up
     planning,
     post_upgrade,
     stages,
+    step_runner,
 )
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql_upgrade import host as upgrade_host
 from ansible_collections.holdfast.persistence.plugins.module_utils.postgresql_upgrade import server as upgrade_server
@@ -232,6 +233,8 @@ def replace_system(patch: pytest.MonkeyPatch, machine: Machine) -> None:
         patch.setattr(module, "run_program", machine.run_program)
     patch.setattr(SqlClient, "connect", lambda client, *_database, **_settings: machine.connect(client))
     patch.setattr(polling, "clock", SimpleNamespace(now=lambda: machine.now, sleep=machine.sleep))
+    # The stall timeout counts real time, and forks the test process for every step. Module tests cover it with real servers.
+    patch.setattr(step_runner, "fail_if_stalled", lambda *_arguments: contextlib.nullcontext())
     for module in (post_upgrade, data_directory, switchover):
         patch.setattr(module, "ThreadPoolExecutor", lambda **_options: InlineExecutor())
     for module in (cutover, switchover):
