@@ -134,10 +134,15 @@ class Source:
         """The classes that the file defines."""
         return [node for node in ast.walk(self.tree) if isinstance(node, ast.ClassDef)]
 
+    @cached_property
+    def references(self) -> list[ast.Import | ast.ImportFrom | ast.Call]:
+        """The file's imports and calls. They are cached because each file is searched again for every file that depends on it."""
+        return [node for node in ast.walk(self.tree) if isinstance(node, (ast.Import, ast.ImportFrom, ast.Call))]
+
     def find_imports(self, names: Mapping[str, Source]) -> set[str]:
         """Return the names of the collection's files that it imports."""
         found = set()
-        for node in ast.walk(self.tree):
+        for node in self.references:
             if isinstance(node, ast.ImportFrom) and (node.level or (node.module or "").startswith(PACKAGE)):
                 package = self.name.split("/")[: -node.level] if node.level else []
                 module = "/".join([*package, *filter(None, (node.module or "").removeprefix(PACKAGE).split("."))])
@@ -147,7 +152,7 @@ class Source:
     def find_io(self) -> set[str]:
         """Return the imports and calls that perform I/O."""
         found = set()
-        for node in ast.walk(self.tree):
+        for node in self.references:
             modules: list[str] = []
             if isinstance(node, ast.Import):
                 modules = [alias.name for alias in node.names]
