@@ -16,6 +16,19 @@ from support.downloads import download
 PER_FILE = ("compile", "import", "pep8", "pylint")
 # It limits the versions of attrs and ansible-lint, so it gets a virtual environment of its own.
 IMPORTER = "galaxy-importer==0.4.45"
+# The importer stops ansible-lint after 180 s and has no option for that. On a slow machine, the lint results would be lost.
+IMPORT_WITHOUT_TIMEOUT = """
+import subprocess, sys
+from unittest import mock
+from galaxy_importer.main import main
+
+class Process(subprocess.Popen):
+    def communicate(self, timeout=None):
+        return super().communicate()
+
+with mock.patch("galaxy_importer.loaders.collection.Popen", Process):
+    sys.exit(main())
+"""
 
 
 def run_sanity(*arguments: str) -> int:
@@ -47,7 +60,7 @@ def test_galaxy_imports_the_tarball_without_a_warning(tmp_path: Path) -> None:
     # Galaxy has no inventory and no configuration.
     inherited = {name: value for name, value in os.environ.items() if not name.startswith("ANSIBLE_")}
     done = subprocess.run(
-        [programs / "python", "-m", "galaxy_importer.main", tarball],
+        [programs / "python", "-c", IMPORT_WITHOUT_TIMEOUT, tarball],
         cwd=tmp_path,
         env={**inherited, "PATH": f"{programs}:{os.environ['PATH']}"},
         stdout=subprocess.PIPE,
@@ -56,4 +69,5 @@ def test_galaxy_imports_the_tarball_without_a_warning(tmp_path: Path) -> None:
         check=False,
     )
     assert (done.returncode, "completed successfully" in done.stdout) == (0, True), done.stdout
+    assert "ansible-lint run complete" in done.stdout
     assert [line for line in done.stdout.splitlines() if line.startswith(("WARNING", "ERROR"))] == []
