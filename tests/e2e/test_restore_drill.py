@@ -7,7 +7,7 @@ import re
 from typing import Any
 
 import pytest
-from support import backups
+from support import APT_INSTALL, backups
 from support.backups import DIRECTORY, REPOSITORY
 from support.lab import Lab
 from support.servers import valkey_load
@@ -73,7 +73,7 @@ def test_corrupt_backup_is_reported(lab: Lab, engine: str, files: str, message: 
 
 @pytest.mark.snapshot(POSTGRESQL)
 def test_extension_that_the_backup_host_lacks_fails_the_drill(lab: Lab) -> None:
-    install = "apt-get install --yes --no-install-recommends postgresql-17-pgvector"
+    install = f"{APT_INSTALL} postgresql-17-pgvector"
     restore: dict[str, Any] = {"restore_database": "orderdb", "restore_into": "copy", "restore_source": "physical"}
     for host in lab.hosts.values():
         host.check_output(install)

@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-from support import ROOT
+from support import APT_INSTALL, ROOT
 from support.clients import run
 from support.lab import Lab, eventually
 
@@ -82,9 +82,7 @@ def run_workers(lab: Lab, logs: Path) -> Iterator[dict[str, Queue]]:
         run(sys.executable, "-m", "venv", CACHE)
     run(PYTHON, "-m", "pip", "install", *PYTHON_PACKAGES)
     run("npm", "install", "--no-audit", "--prefix", CACHE, *NODE_PACKAGES)
-    lab.backup.check_output(
-        "apt-get install --yes --no-install-recommends ruby-sidekiq && mkdir --parents %s", str(ruby)
-    )
+    lab.backup.check_output(f"{APT_INSTALL} ruby-sidekiq && mkdir --parents %s", str(ruby))
     container = f"{lab.name}-backup1"
     # `docker cp` cannot write to a tmpfs, and this path is on one if the checkout is in /tmp.
     copy = 'tar --create -C "$1" . -C "$2" jobs.rb | docker exec --interactive "$3" tar --extract -C "$1"'

@@ -9,10 +9,11 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from uuid import uuid4
 
+from support import APT_INSTALL
 from support.lab import Lab
 
-SETUP = """
-DEBIAN_FRONTEND=noninteractive apt-get install -qq --no-install-recommends openssh-server &&
+SETUP = f"""
+{APT_INSTALL} openssh-server &&
 mkdir -p ~/.ssh && echo %s > ~/.ssh/authorized_keys && systemctl enable --now ssh"""
 
 

@@ -9,6 +9,7 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from support import APT_INSTALL
 from support.disks import power_off, power_on
 from support.faults.targets import FaultTargets, LabError, Machine, run, wait_until_clear
 
@@ -365,7 +366,7 @@ def step_clock(step: str) -> Callable[[FaultTargets], InjectedFault]:
 
     def strike(lab: FaultTargets) -> InjectedFault:
         machine = lab.replica()
-        machine.shell("dpkg --status libfaketime >/dev/null 2>&1 || apt-get -qq install --yes libfaketime", timeout=120)
+        machine.shell(f"dpkg --status libfaketime >/dev/null 2>&1 || ({APT_INSTALL} libfaketime)", timeout=120)
         library = machine.shell("dpkg --listfiles libfaketime | grep '/libfaketime.so.1$'")
         settings = (
             f"LD_PRELOAD={library} FAKETIME_TIMESTAMP_FILE={FAKED} FAKETIME_CACHE_DURATION=1 DONT_FAKE_MONOTONIC=1"
